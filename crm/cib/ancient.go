@@ -83,7 +83,7 @@ func (u *upgrader) propertySet(e *Element) *Element {
 	return e.WithChildren(append(rest, set)...)
 }
 
-// ancientOptions are attributes of resources that are meta-attributes now.
+// ancientOptions maps the old names of resource options to the names of their meta-attributes; "" if the option is dropped.
 var ancientOptions = map[string]string{
 	"is_managed": "is-managed", "restart_type": "restart-type", "multiple_active": "multiple-active", "resource_stickiness": "resource-stickiness",
 	"priority": "priority", "ordered": "ordered", "collocated": "collocated", "notify": "notify", "interleave": "interleave",
@@ -129,7 +129,7 @@ func (u *upgrader) ancientResource(e *Element) *Element {
 }
 
 func (u *upgrader) ancientColocation(e *Element) *Element {
-	for _, a := range []Attr{{"from", "rsc"}, {"to", "with-rsc"}, {"from-role", "rsc-role"}, {"to-role", "with-rsc-role"}} {
+	for _, a := range []Attr{{"from", "rsc"}, {"to", "with-rsc"}, {"from-role", "rsc-role"}, {"to-role", "with-rsc-role"}} { // old name, new name
 		if v, ok := e.Lookup(a.Name); ok {
 			e = e.Without(a.Name).With(a.Value, v)
 			u.note("%s of colocation %q is now %s", a.Name, e.ID(), a.Value)
@@ -138,14 +138,15 @@ func (u *upgrader) ancientColocation(e *Element) *Element {
 	return e
 }
 
-// ancientOrder converts an order constraint. The old "from=A to=B" starts A after B, unless type is "before", so it
-// becomes "first=B then=A". The old action belongs to from, and to_action to to.
+// ancientOrder converts an order constraint. The old "from=A to=B" starts A after B, unless type is "before", so it becomes
+// "first=B then=A". The old attribute "action" is A's action, and "to_action" is B's.
 func (u *upgrader) ancientOrder(e *Element) *Element {
 	from, ok := e.Lookup("from")
 	if !ok {
 		return e
 	}
-	first, then := Attr{e.Get("to"), e.Get("to-action")}, Attr{from, e.Get("action")}
+	type side struct{ resource, action string }
+	first, then := side{e.Get("to"), e.Get("to-action")}, side{from, e.Get("action")}
 	if e.Get("type") == "before" {
 		first, then = then, first
 	}
@@ -153,10 +154,10 @@ func (u *upgrader) ancientOrder(e *Element) *Element {
 	for _, name := range []string{"from", "to", "type", "action", "to-action"} {
 		e = e.Without(name)
 	}
-	e = e.With("first", first.Name).With("then", then.Name)
-	action := cmp.Or(first.Value, then.Value)
+	e = e.With("first", first.resource).With("then", then.resource)
+	action := cmp.Or(first.action, then.action)
 	if action != "" {
-		e = e.With("first-action", cmp.Or(first.Value, action)).With("then-action", cmp.Or(then.Value, action))
+		e = e.With("first-action", action).With("then-action", cmp.Or(then.action, action))
 	}
 	return e
 }

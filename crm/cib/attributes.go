@@ -16,8 +16,8 @@ type layout struct {
 	text  bool     // there is character data
 }
 
-// attributesOf builds attributes from a list. It reuses the layout before, which may be nil, if that is the same.
-func attributesOf(before *layout, name string, list []Attr, text string) attributes {
+// attributesOf builds attributes from a list. To save memory, it reuses the layout previous (which may be nil) if that is equal.
+func attributesOf(previous *layout, name string, list []Attr, text string) attributes {
 	a := attributes{&layout{name, make([]string, len(list)), text != ""}, make([]string, len(list), len(list)+1)}
 	for i := range list {
 		a.attrs[i], a.values[i] = list[i].Name, list[i].Value
@@ -25,8 +25,8 @@ func attributesOf(before *layout, name string, list []Attr, text string) attribu
 	if a.text {
 		a.values = append(a.values, text)
 	}
-	if before != nil && before.name == name && before.text == a.text && slices.Equal(before.attrs, a.attrs) {
-		a.layout = before
+	if previous != nil && previous.name == name && previous.text == a.text && slices.Equal(previous.attrs, a.attrs) {
+		a.layout = previous
 	}
 	return a
 }

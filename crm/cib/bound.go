@@ -5,18 +5,15 @@ import "strconv"
 // These limits keep one number in a CIB from using up all the memory of the DC. Pacemaker has no such limits. Package
 // status caps the numbers and reports that; this file makes validation warn of them.
 const (
-	// MaxCloneInstances bounds clone-max. A cluster of more nodes may have an instance for each.
+	// MaxCloneInstances bounds clone-max. In a cluster with more nodes than this, the bound is the number of nodes.
 	MaxCloneInstances = 1000
-	// MaxReplicas bounds a bundle's replicas. Each gets the addresses of all, so the parameters grow quadratically.
+	// MaxReplicas bounds a bundle's replicas. Each replica gets the addresses of all others, so memory grows quadratically.
 	MaxReplicas = 250
 )
 
 // cloneMax warns if clone-max exceeds its limit.
 func (v *validator) cloneMax(at Path, text string) {
-	nodes := 0
-	for range v.root.Path("configuration", "nodes").Each("node") {
-		nodes++
-	}
+	nodes := v.root.Path("configuration", "nodes").count("node")
 	v.bound(at, "clone-max", text, max(MaxCloneInstances, nodes))
 }
 

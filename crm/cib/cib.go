@@ -47,7 +47,7 @@ func ParseExpected(s string) (v Version, err error) {
 	return v, nil
 }
 
-// expects reports whether have is the version expected.
+// expects reports whether the actual version have matches the expected version v, which may use [AnyNumUpdates].
 func (v Version) expects(have Version) bool {
 	if v.NumUpdates == AnyNumUpdates {
 		v.NumUpdates = have.NumUpdates
@@ -61,8 +61,7 @@ type CIB struct {
 	version Version
 }
 
-// Empty returns the CIB of a new cluster: all required sections, none with content,
-// version 0.0.0.
+// Empty returns the CIB of a new cluster, with version 0.0.0 and all required sections empty.
 func Empty() *CIB {
 	root := New("cib",
 		"crm_feature_set", CurrentFeatureSet, "validate-with", CurrentSchema,
@@ -90,7 +89,7 @@ func FromRoot(root *Element) (*CIB, error) {
 	return &CIB{root, v}, nil
 }
 
-// ParseCIB is [Parse] and [FromRoot].
+// ParseCIB parses an XML document, and makes a CIB of it with [FromRoot].
 func ParseCIB(doc []byte, limits ...Limit) (*CIB, error) {
 	root, err := Parse(doc, limits...)
 	if err != nil {
@@ -153,8 +152,7 @@ func (c *CIB) WithVersion(v Version) *CIB {
 	return &CIB{root, v}
 }
 
-// WithStatus returns the document with another status section, under a version
-// whose num_updates is one higher.
+// WithStatus returns the document with another status section, and num_updates incremented.
 func (c *CIB) WithStatus(status *Element) *CIB {
 	v := c.version
 	v.NumUpdates++

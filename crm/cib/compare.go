@@ -6,52 +6,54 @@ import (
 	"strings"
 )
 
-// Changes yields the children that differ between an element and a later version of it: what each was,
-// nil if it is new, and what it is, nil if it is gone. A child is known by tag and id. Most children of
-// a large CIB are the same memory in both, in the same order, so this costs little more than what has
-// changed. Either element may be nil.
+// Changes yields the children that differ between two versions of an element, as pairs of old and new child. The old one is nil
+// for an added child, the new one for a removed child. Children are matched by tag and id. Unchanged children are usually the
+// same pointer in both versions, so this is cheap. Either element may be nil.
 func Changes(before, after *Element) iter.Seq2[*Element, *Element] {
-	return func(yield func(was, is *Element) bool) {
+	return func(yield func(oldChild, newChild *Element) bool) {
 		if before == after {
 			return
 		}
-		var old, now, gone, fresh []*Element
+		// Walk both lists in step. Children that do not line up are set aside, and matched by key afterwards.
+		var oldRest, newRest, oldAside, newAside []*Element
 		if before != nil {
-			old = before.children
+			oldRest = before.children
 		}
 		if after != nil {
-			now = after.children
+			newRest = after.children
 		}
-		for len(old) > 0 && len(now) > 0 {
-			switch was, is := old[0], now[0]; {
-			case was == is || was.key() == is.key():
-				if was != is && !yield(was, is) {
+		for len(oldRest) > 0 && len(newRest) > 0 {
+			switch oldChild, newChild := oldRest[0], newRest[0]; {
+			case oldChild == newChild || oldChild.key() == newChild.key():
+				if oldChild != newChild && !yield(oldChild, newChild) {
 					return
 				}
-				old, now = old[1:], now[1:]
-			case strings.Compare(was.ID(), is.ID()) < 0: // lists are in the order of ids, as a rule
-				gone, old = append(gone, was), old[1:]
+				oldRest, newRest = oldRest[1:], newRest[1:]
+			case strings.Compare(oldChild.ID(), newChild.ID()) < 0: // the lists are usually sorted by id
+				oldAside, oldRest = append(oldAside, oldChild), oldRest[1:]
 			default:
-				fresh, now = append(fresh, is), now[1:]
+				newAside, newRest = append(newAside, newChild), newRest[1:]
 			}
 		}
-		gone, fresh = append(gone, old...), append(fresh, now...)
-		moved := make(map[[2]string]*Element)
-		if len(fresh) > 0 {
-			for _, was := range gone {
-				moved[was.key()] = was
+		oldAside, newAside = append(oldAside, oldRest...), append(newAside, newRest...)
+		oldByKey := make(map[[2]string]*Element)
+		if len(newAside) > 0 {
+			for _, oldChild := range oldAside {
+				oldByKey[oldChild.key()] = oldChild
 			}
 		}
-		for _, is := range fresh {
-			key := is.key()
-			was := moved[key]
-			delete(moved, key)
-			if was != is && !yield(was, is) {
+		for _, newChild := range newAside {
+			key := newChild.key()
+			oldChild := oldByKey[key]
+			delete(oldByKey, key)
+			if oldChild != newChild && !yield(oldChild, newChild) {
 				return
 			}
 		}
-		for _, was := range gone {
-			if _, still := moved[was.key()]; (still || len(fresh) == 0) && !yield(was, nil) {
+		for _, oldChild := range oldAside {
+			_, unmatched := oldByKey[oldChild.key()]
+			removed := unmatched || len(newAside) == 0
+			if removed && !yield(oldChild, nil) {
 				return
 			}
 		}
@@ -66,8 +68,7 @@ func EqualAttrs(a, b *Element) bool {
 	return (a.layout == b.layout || slices.Equal(a.attrs, b.attrs)) && slices.Equal(a.values[:len(a.attrs)], b.values[:len(b.attrs)])
 }
 
-// Equal reports whether two elements say the same: same tag, same text, same
-// attributes in any order, equal children in the same order. Lines do not count.
+// Equal reports whether two elements have the same tag, text and attributes (in any order), and equal children in the same order.
 func Equal(a, b *Element) bool {
 	if a == b {
 		return true

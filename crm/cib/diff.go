@@ -15,7 +15,8 @@ func Diff(old, new *Element) Patch {
 		return p
 	}
 	root := pair(old, new)
-	p.Changes = root.changes(idStep(old), root.deletions(idStep(old), nil))
+	deletions := root.deletions(idStep(old), nil)
+	p.Changes = root.changes(idStep(old), deletions)
 	return p
 }
 
@@ -42,77 +43,79 @@ type pairing struct {
 	old, new *Element
 	toNew    []int      // for each old child its position in new, -1 if deleted
 	fromOld  []int      // for each new child its position in old, -1 if created
-	below    []*pairing // for each new child that is in both and differs
+	nested   []*pairing // for each new child that is in both and differs
 	moved    []bool     // for each new child
 }
 
 func pair(old, new *Element) *pairing {
-	p := &pairing{old: old, new: new, below: make([]*pairing, len(new.children)), moved: make([]bool, len(new.children))}
+	p := &pairing{old: old, new: new, nested: make([]*pairing, len(new.children)), moved: make([]bool, len(new.children))}
 	ambiguous := p.match()
-	for p.moves(ambiguous) {
+	for p.markMoves(ambiguous) { // repeat until no more children are unpaired
 	}
 	for j, c := range new.children {
 		if i := p.fromOld[j]; i >= 0 && !Equal(old.children[i], c) {
-			p.below[j] = pair(old.children[i], c)
+			p.nested[j] = pair(old.children[i], c)
 		}
 	}
 	return p
 }
 
-// match pairs the children with equal keys. A key that occurs more than once
-// cannot be addressed: its elements are paired only if all are as before. The
-// result says which new children have such keys; comments are among them.
+// match pairs the old and new children that have equal keys. A patch cannot address a comment, or a child whose key is not
+// unique, so those are paired only if all children with the key are unchanged. The result marks such new children.
 func (p *pairing) match() (ambiguous []bool) {
 	p.toNew, p.fromOld = slices.Repeat([]int{-1}, len(p.old.children)), slices.Repeat([]int{-1}, len(p.new.children))
 	ambiguous = make([]bool, len(p.new.children))
-	where := make(map[key][]int, len(p.old.children))
+	oldByKey := make(map[key][]int, len(p.old.children))
 	for i, c := range p.old.children {
-		where[keyOf(c)] = append(where[keyOf(c)], i)
+		oldByKey[keyOf(c)] = append(oldByKey[keyOf(c)], i)
 	}
-	groups := make(map[key][]int, len(p.new.children))
+	newByKey := make(map[key][]int, len(p.new.children))
 	for j, c := range p.new.children {
-		groups[keyOf(c)] = append(groups[keyOf(c)], j)
+		newByKey[keyOf(c)] = append(newByKey[keyOf(c)], j)
 	}
-	for k, js := range groups {
-		is := where[k]
-		single := len(is) == 1 && len(js) == 1 && k.name != commentName
-		if !single && !slices.EqualFunc(is, js, func(i, j int) bool { return Equal(p.old.children[i], p.new.children[j]) }) {
+	for k, newIndexes := range newByKey {
+		oldIndexes := oldByKey[k]
+		unique := len(oldIndexes) == 1 && len(newIndexes) == 1 && k.name != commentName
+		if !unique && !slices.EqualFunc(oldIndexes, newIndexes, func(i, j int) bool { return Equal(p.old.children[i], p.new.children[j]) }) {
 			continue
 		}
-		for n, j := range js {
-			p.toNew[is[n]], p.fromOld[j], ambiguous[j] = j, is[n], !single
+		for n, j := range newIndexes {
+			i := oldIndexes[n]
+			p.toNew[i], p.fromOld[j] = j, i
+			ambiguous[j] = !unique
 		}
 	}
 	return ambiguous
 }
 
-// moves marks the paired children whose relative position has changed. If an ambiguous child would have to move, it
+// markMoves marks the paired children whose relative position has changed. If an ambiguous child would have to move, it
 // unpairs all children with that key and returns true; the caller must then call it again.
-func (p *pairing) moves(ambiguous []bool) (again bool) {
+func (p *pairing) markMoves(ambiguous []bool) (again bool) {
 	clear(p.moved)
 	rank := newRanks(p.fromOld)
-	before := 0 // old children before this one that stay and are not passed over
+	expected := 0 // the position that the next child has among the paired ones, if it has not moved
 	for _, j := range p.toNew {
 		if j < 0 {
 			continue
 		}
-		after := rank.before(j)
-		if before == after {
-			before++
+		actual := rank.before(j)
+		if expected == actual {
+			expected++
 			continue
 		}
 		p.moved[j] = true
-		if before < after { // it went down: from here on count as if it were gone from new
+		if expected < actual { // it moved towards the end; stop counting it in the new order
 			rank.drop(j)
-			before++
+			expected++
 		}
 	}
-	last := -1 // what stays must be in order by itself
+	last := -1 // the children that are not marked must keep their old order; mark those that do not
 	for j, i := range p.fromOld {
 		if i < 0 || p.moved[j] {
 			continue
 		}
-		if p.moved[j] = i < last; !p.moved[j] {
+		p.moved[j] = i < last
+		if !p.moved[j] {
 			last = i
 		}
 	}
@@ -161,15 +164,15 @@ func (r ranks) before(j int) (n int) {
 	return n
 }
 
-// deletions lists what is gone, in the order of the old document. A comment's
-// position is the one it has once those before it are gone.
+// deletions appends the deletions to the list to, in the order of the old document. A comment is addressed by its position,
+// counted after the earlier deletions.
 func (p *pairing) deletions(path string, to []Change) []Change {
 	gone := 0
 	for i, c := range p.old.children {
 		j := p.toNew[i]
 		if j >= 0 {
-			if p.below[j] != nil {
-				to = p.below[j].deletions(path+idStep(c), to)
+			if p.nested[j] != nil {
+				to = p.nested[j].deletions(path+idStep(c), to)
 			}
 			continue
 		}
@@ -183,7 +186,7 @@ func (p *pairing) deletions(path string, to []Change) []Change {
 	return to
 }
 
-// changes lists everything else in the order of the new document.
+// changes appends the modifications, creations and moves to the list to, in the order of the new document.
 func (p *pairing) changes(path string, to []Change) []Change {
 	if set, unset := attrChanges(p.old, p.new); len(set)+len(unset) > 0 || p.old.Text() != p.new.Text() {
 		to = append(to, Change{Kind: ChangeModify, Path: path, Position: -1, Set: set, Unset: unset, Element: p.new.WithChildren()})
@@ -194,8 +197,8 @@ func (p *pairing) changes(path string, to []Change) []Change {
 			continue
 		}
 		step := idStep(p.old.children[i])
-		if p.below[j] != nil {
-			to = p.below[j].changes(path+step, to)
+		if p.nested[j] != nil {
+			to = p.nested[j].changes(path+step, to)
 		}
 		if p.moved[j] {
 			to = append(to, Change{Kind: ChangeMove, Path: path + step, Position: j})

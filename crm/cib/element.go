@@ -9,10 +9,8 @@ import (
 // Attr is one XML attribute; names and values are unescaped text.
 type Attr struct{ Name, Value string }
 
-// Element is one XML element of a CIB. It is immutable: every method that
-// "changes" one returns a new element that shares what did not change, so a
-// pointer may be kept, compared and read from any goroutine for ever. Make one
-// with [New] or [Parse].
+// Element is one XML element of a CIB. It is immutable: methods that "change" it return a new element, which shares the unchanged
+// parts. So a pointer may be kept, compared, and read from any goroutine. Make one with [New] or [Parse].
 type Element struct {
 	attributes
 	children []*Element
@@ -124,7 +122,7 @@ func (e *Element) Path(tags ...string) *Element {
 	return e
 }
 
-// With returns a copy with the attribute set, in place if it was there, else last; the element itself if it says so already.
+// With returns a copy with the attribute set; a new attribute goes last. If the value is unchanged, it returns e itself.
 func (e *Element) With(name, value string) *Element {
 	if v, ok := e.Lookup(name); ok && v == value {
 		return e
@@ -164,9 +162,8 @@ func (e *Element) Append(children ...*Element) *Element {
 // xmlSpace is white space by XML 1.0.
 const xmlSpace = " \t\n\r"
 
-// WithText returns a copy with other character data. Except in comments, white
-// space around it is dropped, as [Parse] does: so printing and reading again
-// gives the same element whatever is done to it in between.
+// WithText returns a copy with other character data. Except in comments, surrounding white space is dropped, as in [Parse], so
+// that printing and parsing the result gives the same element.
 func (e *Element) WithText(text string) *Element {
 	if e.name != commentName {
 		text = strings.Trim(text, xmlSpace)
@@ -176,7 +173,7 @@ func (e *Element) WithText(text string) *Element {
 	return &c
 }
 
-// ReplaceChild returns a copy with another i-th child.
+// ReplaceChild returns a copy in which child replaces the i-th child.
 func (e *Element) ReplaceChild(i int, child *Element) *Element {
 	if e.children[i] == child {
 		return e
@@ -186,7 +183,7 @@ func (e *Element) ReplaceChild(i int, child *Element) *Element {
 	return e.WithChildren(children...)
 }
 
-// InsertChild returns a copy with a child more, at position i.
+// InsertChild returns a copy with child inserted at position i.
 func (e *Element) InsertChild(i int, child *Element) *Element {
 	return e.WithChildren(slices.Insert(slices.Clone(e.children), i, child)...)
 }
@@ -205,7 +202,7 @@ func (e *Element) IndexFunc(f func(*Element) bool) int {
 	return slices.IndexFunc(e.children, f)
 }
 
-// WithOrdered is WithChildren for children that are in the order of their ids: [Element.Find] is then quick.
+// WithOrdered is WithChildren for children that are sorted by id. It lets [Element.Find] use binary search.
 func (e *Element) WithOrdered(children ...*Element) *Element {
 	c := e.WithChildren(children...)
 	c.ordered = true

@@ -48,7 +48,8 @@ func IsHeartbeat(root *Element) bool {
 		return true
 	}
 	for e := range All(root.Child("configuration")) {
-		if _, from := e.Lookup("from"); e.name == "attributes" || e.name == "master_slave" || from {
+		_, hasFrom := e.Lookup("from") // Heartbeat's constraints have "from" and "to"
+		if e.name == "attributes" || e.name == "master_slave" || hasFrom {
 			return true
 		}
 	}
@@ -88,7 +89,8 @@ var formerOptions = map[string]bool{
 	"clone-max": false, "clone-node-max": false, "master-max": false, "master-node-max": false,
 }
 
-func presentName(name string) string {
+// currentName returns the current name of an option: is_managed becomes is-managed, and prereq becomes requires.
+func currentName(name string) string {
 	name = strings.ReplaceAll(name, "_", "-")
 	if now := formerNames[name]; now != "" {
 		return now
@@ -102,10 +104,10 @@ func isDefault(name, value string) bool {
 	return value == "default" || value == "#default" || name == "collocated" && truth && on || name == "restart-type" && value == "ignore"
 }
 
-// property gives a cluster option its present name. Names with capital letters are agents' own.
+// property gives a cluster option its current name. It leaves names with capital letters alone, because agents define those.
 func (u *upgrader) property(pair *Element) []*Element {
 	name := pair.Get("name")
-	now := presentName(name)
+	now := currentName(name)
 	switch {
 	case pair.name != "nvpair" || name == now || name != strings.ToLower(name):
 		return []*Element{pair}
@@ -116,11 +118,11 @@ func (u *upgrader) property(pair *Element) []*Element {
 	return []*Element{pair.With("name", now)}
 }
 
-// options moves the options of a resource from its parameters and XML attributes into meta_attributes. Options under a
-// rule or a score keep it.
+// options moves the options of a resource (see formerOptions) from its parameters and XML attributes into meta_attributes.
+// Options from a set with a rule or score go into a new set with the same rule and score.
 func (u *upgrader) options(e *Element) *Element {
 	for _, a := range e.Attrs() {
-		name := presentName(a.Name)
+		name := currentName(a.Name)
 		if _, known := formerOptions[name]; !known {
 			continue
 		}
@@ -131,7 +133,7 @@ func (u *upgrader) options(e *Element) *Element {
 		}
 	}
 	children := make([]*Element, 0, len(e.children))
-	var plain []*Element
+	var unconditional []*Element
 	for _, set := range e.children {
 		if set.name != "instance_attributes" && set.name != "meta_attributes" {
 			children = append(children, set)
@@ -139,10 +141,11 @@ func (u *upgrader) options(e *Element) *Element {
 		}
 		var stay, options []*Element
 		for _, pair := range set.children {
-			name := presentName(pair.Get("name"))
-			always, known := formerOptions[name]
+			name := currentName(pair.Get("name"))
+			alwaysOption, known := formerOptions[name]
+			isParameter := set.name == "instance_attributes" && !alwaysOption && (!known || e.name == "primitive")
 			switch {
-			case pair.name != "nvpair" || set.name == "instance_attributes" && !always && (!known || e.name == "primitive"):
+			case pair.name != "nvpair" || isParameter:
 				stay = append(stay, pair)
 			case isDefault(name, pair.Get("value")):
 				u.note("%s of %q was dropped: it had the default value", pair.Get("name"), e.ID())
@@ -156,28 +159,28 @@ func (u *upgrader) options(e *Element) *Element {
 				options = append(options, pair.With("name", name))
 			}
 		}
-		if len(stay) != len(set.children) || set.name == "meta_attributes" {
+		if len(stay) != len(set.children) || set.name == "meta_attributes" { // pairs were moved out, or may have been renamed
 			conditions := u.conditions(set)
 			if conditions == nil {
-				plain = append(plain, options...)
+				unconditional = append(unconditional, options...)
 			} else if options != nil {
 				children = append(children, conditions.WithChildren(append(conditions.children, options...)...))
 			}
 			if !slices.ContainsFunc(stay, func(c *Element) bool { return c.name == "nvpair" }) {
-				continue
+				continue // drop the set, which has no pairs left
 			}
 			set = set.WithChildren(stay...)
 		}
 		children = append(children, set)
 	}
 	e = e.WithChildren(children...)
-	for _, pair := range plain {
+	for _, pair := range unconditional {
 		e = u.withMeta(e, pair.Get("name"), pair.Get("value"))
 	}
 	return e
 }
 
-// conditions returns a new set of meta-attributes under the rules and score of another set, nil when that has none.
+// conditions returns an empty meta_attributes set with copies of the rules and score of set, or nil if set has neither.
 func (u *upgrader) conditions(set *Element) *Element {
 	points, scored := set.Lookup("score")
 	if set.Child("rule") == nil && !scored {
@@ -208,30 +211,31 @@ func (u *upgrader) withNewIDs(e *Element) *Element {
 // failure, so stickiness 100 and failure stickiness -40 moved a resource at the third failure: migration-threshold=3.
 func (u *upgrader) failureStickiness(conf *Element) *Element {
 	const stickiness, perFailure, threshold = "resource-stickiness", "resource-failure-stickiness", "migration-threshold"
-	crmConfig := func(e *Element) bool { return e.name == "cluster_property_set" }
-	stick, _ := valueIn(conf.Child("crm_config"), crmConfig, "default-"+stickiness)
-	loss, _ := valueIn(conf.Child("crm_config"), crmConfig, "default-"+perFailure)
-	usual := failuresUntilMove(stick, loss)
-	if usual != "" {
-		u.note("default-%s=%s is now %s=%s: a resource moves after that many failures", perFailure, loss, threshold, usual)
+	isPropertySet := func(e *Element) bool { return e.name == "cluster_property_set" }
+	defaultStickiness, _ := valueIn(conf.Child("crm_config"), isPropertySet, "default-"+stickiness)
+	defaultPenalty, _ := valueIn(conf.Child("crm_config"), isPropertySet, "default-"+perFailure)
+	defaultThreshold := failuresUntilMove(defaultStickiness, defaultPenalty)
+	if defaultThreshold != "" {
+		u.note("default-%s=%s is now %s=%s: a resource moves after that many failures", perFailure, defaultPenalty, threshold, defaultThreshold)
 	}
 	return rewrite(conf, func(e *Element) []*Element {
 		switch {
-		case e.name == "nvpair" && e.Get("name") == "default-"+perFailure && usual != "":
-			return []*Element{e.With("name", "default-"+threshold).With("value", usual)}
+		case e.name == "nvpair" && e.Get("name") == "default-"+perFailure && defaultThreshold != "":
+			return []*Element{e.With("name", "default-"+threshold).With("value", defaultThreshold)}
 		case !IsResource(e.name) && e.name != "master_slave":
 			return []*Element{e}
 		}
-		meta := func(e *Element) bool { return e.name == "meta_attributes" }
-		own, sticks := valueIn(e, meta, stickiness)
-		if !sticks {
-			own = stick
+		isMetaSet := func(e *Element) bool { return e.name == "meta_attributes" }
+		ownStickiness, hasStickiness := valueIn(e, isMetaSet, stickiness)
+		if !hasStickiness {
+			ownStickiness = defaultStickiness
 		}
-		mine, loses := valueIn(e, meta, perFailure)
-		if !loses {
-			mine = loss
+		ownPenalty, hasPenalty := valueIn(e, isMetaSet, perFailure)
+		if !hasPenalty {
+			ownPenalty = defaultPenalty
 		}
-		if n := failuresUntilMove(own, mine); (sticks || loses) && n != usual {
+		n := failuresUntilMove(ownStickiness, ownPenalty)
+		if (hasStickiness || hasPenalty) && n != defaultThreshold {
 			u.note("%s on %q was converted to %s=%s: the resource moves after that many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
 			e = u.withMeta(e, threshold, cmp.Or(n, "INFINITY"))
 		}
@@ -260,8 +264,8 @@ func valueIn(e *Element, isSet func(*Element) bool, name string) (value string, 
 }
 
 // failuresUntilMove returns the migration-threshold that is equivalent to the two scores, or "" if the resource never moves.
-func failuresUntilMove(stick, perFailure string) string {
-	s, f := score.ParseOr(stick, 0), score.ParseOr(perFailure, 0)
+func failuresUntilMove(stickiness, perFailure string) string {
+	s, f := score.ParseOr(stickiness, 0), score.ParseOr(perFailure, 0)
 	switch {
 	case f >= 0 || s == score.Infinity && f != score.MinusInfinity:
 		return ""
@@ -281,12 +285,12 @@ func (u *upgrader) historyEntry(e *Element) *Element {
 		}
 	}
 	key := strings.Split(e.Get("transition-key"), ":")
-	if len(key) != 2 {
+	if len(key) != 2 { // Heartbeat's key has two parts, the current one four
 		return e
 	}
 	expected := "0"
 	if e.Get("operation") == "monitor" && cmp.Or(e.Get("interval"), "0") == "0" {
-		expected = "7"
+		expected = "7" // a probe expects "not running"
 	}
 	full := key[0] + ":0:" + expected + ":" + key[1]
 	return e.With("transition-key", full).With("transition-magic", cmp.Or(e.Get("op-status"), "0")+":"+e.Get("rc-code")+";"+full)

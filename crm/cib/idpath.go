@@ -39,9 +39,8 @@ func idStep(e *Element) string {
 	return "/" + e.name + "[@id='" + id + "']"
 }
 
-// parseStep reads the first step of a path and returns what follows it. An id
-// ends at the first quote that is followed by ] and the end of the step, so it may hold quotes
-// and slashes.
+// parseStep parses the first step of a path, and returns the rest. An id is not escaped and may contain quotes and slashes, so it
+// ends only at a closing quote that is followed by "]/", or by "]" at the end of the path.
 func parseStep(path string) (s pathStep, rest string, err error) {
 	end := strings.IndexAny(path, "/[")
 	if end < 0 {
@@ -101,7 +100,7 @@ func (s pathStep) among(kids []*draftElement) int {
 			if n == s.nth {
 				return i
 			}
-		case !has:
+		case !has: // the step has neither id nor position, and this element has no id
 			return i
 		case first < 0:
 			first = i

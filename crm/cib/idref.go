@@ -2,9 +2,9 @@ package cib
 
 import "strings"
 
-// Operations match elements by tag and id, so <instance_attributes id-ref="x"/> matches any sibling with that tag. That
-// cannot change, because running clusters replay operations from their logs. A client that means one particular reference
-// applies the operation locally with this file, and sends the difference.
+// Operations match elements by tag and id, so <instance_attributes id-ref="x"/>, which has no id, matches any sibling with that
+// tag. That cannot change, because running clusters replay operations from their logs. A client that means one particular
+// reference calls [Op.WithReferences] on its own copy of the CIB, and sends the difference.
 
 // referenceID is the prefix of the temporary id that a reference gets. No real id contains a space.
 const referenceID = "ref "
@@ -31,14 +31,14 @@ func isReference(e *Element) bool { return e.Get("id-ref") != "" && e.ID() == ""
 
 // WithReferences applies the operation to root, matching references by their id-ref. It does not validate the result.
 func (op Op) WithReferences(root *Element) (*Element, error) {
-	named := func(e *Element) []*Element {
+	addTemporaryID := func(e *Element) []*Element {
 		if isReference(e) {
 			e = e.With("id", referenceID+e.Get("id-ref"))
 		}
 		return []*Element{e}
 	}
-	op.Data = named(rewrite(op.Data, named))[0]
-	next, err := op.apply(rewrite(root, named))
+	op.Data = addTemporaryID(rewrite(op.Data, addTemporaryID))[0]
+	next, err := op.apply(rewrite(root, addTemporaryID))
 	if err != nil {
 		return nil, err
 	}

@@ -27,8 +27,7 @@ func hasAttrs(e, pattern *Element) bool {
 	return true
 }
 
-// matches yields the paths of all elements at or below root that are like
-// pattern, in document order.
+// matches yields the paths of all elements at or below root for which like(e, pattern) is true, in document order.
 func matches(root, pattern *Element, like func(e, pattern *Element) bool) func(yield func(Path) bool) {
 	return func(yield func(Path) bool) {
 		for p, e := range Walk(root) {
@@ -39,7 +38,7 @@ func matches(root, pattern *Element, like func(e, pattern *Element) bool) func(y
 	}
 }
 
-// findLike returns the first of matches.
+// findLike returns the first path that [matches] yields, or false if there is none.
 func findLike(root, pattern *Element, like func(e, pattern *Element) bool) (Path, bool) {
 	for p := range matches(root, pattern, like) {
 		return p, true
@@ -64,9 +63,8 @@ func isPrefix(short, long Path) bool {
 	return len(short) <= len(long) && slices.Equal(short, long[:len(short)])
 }
 
-// Merge writes data over e: attributes of data win, children with the same tag
-// and id merge, others are added at the end; what data does not mention stays. An attribute value
-// "NAME++" or "NAME+=N" for the attribute NAME itself counts up what is there.
+// Merge returns e with data merged in: data's attributes overwrite e's, children with the same tag and id are merged, and other
+// children are appended. For an attribute NAME, the value "NAME++" or "NAME+=N" increments the old value.
 func Merge(e, data *Element) *Element {
 	for _, a := range data.Attrs() {
 		e = e.With(a.Name, increment(e.Get(a.Name), a))

@@ -22,7 +22,8 @@ func isName(b []byte) bool {
 			continue
 		}
 		r, n := utf8.DecodeRune(b[i:])
-		if r == utf8.RuneError && n == 1 || !unicode.Is(nameStart, r) && (i == 0 || !unicode.Is(nameMore, r)) {
+		allowed := unicode.Is(nameStart, r) || i > 0 && unicode.Is(nameMore, r)
+		if !allowed || r == utf8.RuneError && n == 1 {
 			return false
 		}
 		i += n
@@ -37,6 +38,7 @@ var asciiName = func() (t [utf8.RuneSelf]bool) {
 	return t
 }()
 
+// nameStart has the non-ASCII characters that may begin a name, and nameMore those that may also follow.
 var nameStart = &unicode.RangeTable{
 	R16: []unicode.Range16{
 		{0xC0, 0xD6, 1}, {0xD8, 0xF6, 1}, {0xF8, 0x2FF, 1}, {0x370, 0x37D, 1}, {0x37F, 0x1FFF, 1},

@@ -11,22 +11,22 @@ import (
 	"systole/crm/score"
 )
 
-// optionSets moves the cluster options that are now rsc_defaults or op_defaults, keeping the rule and score of their set.
-// The options from cib-bootstrap-options keep their precedence.
+// optionSets moves the cluster options that now belong in rsc_defaults or op_defaults, keeping the rule and score of their set.
+// The set cib-bootstrap-options overrides all others, so its options get the score INFINITY to keep that precedence.
 func (u *upgrader) optionSets(conf *Element) *Element {
 	moved := map[string][]*Element{} // by section
-	first := map[string]int{}        // by section: 1 + the index in moved of the set from cib-bootstrap-options
+	bootstrapAt := map[string]int{}  // by section: 1 + the index in moved of the set from cib-bootstrap-options
 	conf = rewrite(conf, func(set *Element) []*Element {
 		if set.name != "cluster_property_set" {
 			return []*Element{set}
 		}
-		set = u.laterNames(set)
-		var stay []*Element
+		set = u.renameOptions(set)
+		var remaining []*Element
 		options := map[string][]*Element{}
 		for _, pair := range set.children {
-			to, moves := movedOptions[presentName(pair.Get("name"))]
+			to, moves := movedOptions[currentName(pair.Get("name"))]
 			if pair.name != "nvpair" || !moves {
-				stay = append(stay, pair)
+				remaining = append(remaining, pair)
 				continue
 			}
 			u.note("option %s is now called %s and is set in %s", pair.Get("name"), to.name, to.section)
@@ -45,21 +45,21 @@ func (u *upgrader) optionSets(conf *Element) *Element {
 				defaults = New("meta_attributes", "id", u.newID(section+"-options"))
 			}
 			if set.ID() == "cib-bootstrap-options" {
-				first[section] = len(moved[section]) + 1
+				bootstrapAt[section] = len(moved[section]) + 1
 			}
 			moved[section] = append(moved[section], defaults.WithChildren(append(defaults.children, pairs...)...))
 		}
-		if !slices.ContainsFunc(stay, func(c *Element) bool { return c.name == "nvpair" }) && set.Child("rule") != nil {
-			return nil
+		if !slices.ContainsFunc(remaining, func(c *Element) bool { return c.name == "nvpair" }) && set.Child("rule") != nil {
+			return nil // only the rule would be left
 		}
-		return []*Element{set.WithChildren(stay...)}
+		return []*Element{set.WithChildren(remaining...)}
 	})
 	for _, section := range defaultSections {
 		sets := moved[section]
 		if len(sets) == 0 {
 			continue
 		}
-		if i := first[section]; i > 0 && len(sets) > 1 {
+		if i := bootstrapAt[section]; i > 0 && len(sets) > 1 {
 			sets[i-1] = sets[i-1].With("score", score.Infinity.String())
 		}
 		conf, _, _ = descend(conf, []string{section}, true)
@@ -71,29 +71,34 @@ func (u *upgrader) optionSets(conf *Element) *Element {
 
 var defaultSections = []string{"rsc_defaults", "op_defaults"}
 
-// laterNames gives options of Pacemaker 1 their present names.
-func (u *upgrader) laterNames(set *Element) *Element {
+// pacemaker1Options maps the option names of Pacemaker 1 to the current ones.
+var pacemaker1Options = map[string]string{
+	"crmd-integration-timeout": "join-integration-timeout", "crmd-finalization-timeout": "join-finalization-timeout",
+	"crmd-transition-delay": "transition-delay", "transition-idle-timeout": "cluster-delay",
+}
+
+// renameOptions renames the cluster options of Pacemaker 1 to their current names, and drops notification-agent.
+func (u *upgrader) renameOptions(set *Element) *Element {
 	return rewrite(set, func(pair *Element) []*Element {
 		name := pair.Get("name")
-		now := map[string]string{"crmd-integration-timeout": "join-integration-timeout", "crmd-finalization-timeout": "join-finalization-timeout",
-			"crmd-transition-delay": "transition-delay", "transition-idle-timeout": "cluster-delay"}[name]
+		newName := pacemaker1Options[name]
 		switch {
 		case pair.name != "nvpair":
 		case name == "notification-agent":
 			u.lose("notification-agent=%q has no equivalent: configure an alert (crm configure alert)", pair.Get("value"))
 			return nil
-		case presentName(name) == "default-resource-failure-stickiness" && score.ParseOr(pair.Get("value"), 0) == score.MinusInfinity:
+		case currentName(name) == "default-resource-failure-stickiness" && score.ParseOr(pair.Get("value"), 0) == score.MinusInfinity:
 			u.note("option %s is now migration-threshold=1", name)
 			return []*Element{pair.With("name", "default-migration-threshold").With("value", "1")}
-		case now != "":
-			u.note("option %s is now called %s", name, now)
-			return []*Element{pair.With("name", now)}
+		case newName != "":
+			u.note("option %s is now called %s", name, newName)
+			return []*Element{pair.With("name", newName)}
 		}
 		return []*Element{pair}
 	})
 }
 
-// device gives the parameters of fence devices their present names.
+// device gives the parameters of fence devices their current names.
 func (u *upgrader) device(e *Element) []*Element {
 	if e.name != "primitive" && e.name != "template" || e.Get("class") != "stonith" {
 		return []*Element{e}
@@ -129,21 +134,22 @@ func (u *upgrader) normalize(conf *Element) *Element {
 	return rewrite(conf, func(e *Element) []*Element { return []*Element{u.normalized(e)} })
 }
 
+// normalized does the work of normalize for one element, without its descendants.
 func (u *upgrader) normalized(e *Element) *Element {
 	rule := u.ruleOf(e.name)
 	if rule.attrs == nil {
 		return e
 	}
 	for _, a := range e.Attrs() {
-		r, has := rule.attrs[a.Name]
+		attr, inSchema := rule.attrs[a.Name]
 		switch {
 		case e.name == "rsc_colocation" && a.Name == "symmetrical" && slices.Contains([]string{"false", "no", "off", "0"}, a.Value):
 			e = e.Without(a.Name)
-		case (!has || r.old) && !strings.HasPrefix(a.Name, "xml"):
+		case (!inSchema || attr.old) && !strings.HasPrefix(a.Name, "xml"): // not in the current schema
 			u.lose("%s=%q in <%s id=%q> has no equivalent", a.Name, a.Value, e.name, e.ID())
 			e = e.Without(a.Name)
-		case has:
-			if v := r.canonical(a.Value); v != a.Value {
+		case inSchema:
+			if v := attr.canonical(a.Value); v != a.Value {
 				u.note("%s=%q is now written as %q", a.Name, a.Value, v)
 				e = e.With(a.Name, v)
 			}
@@ -151,7 +157,7 @@ func (u *upgrader) normalized(e *Element) *Element {
 	}
 	switch e.name {
 	case "primitive", "template":
-		provider, has := e.Lookup("provider")
+		provider, hasProvider := e.Lookup("provider")
 		switch class := e.Get("class"); {
 		case class == "ocf" && provider == "":
 			u.note("%q now uses the OCF provider \"heartbeat\"", e.ID())
@@ -163,7 +169,7 @@ func (u *upgrader) normalized(e *Element) *Element {
 			}
 			u.note("%q now runs as lsb:%s", e.ID(), e.Get("type"))
 			e = e.With("class", "lsb")
-		case class != "" && class != "ocf" && has:
+		case class != "" && class != "ocf" && hasProvider:
 			u.note("%q no longer has a provider: only ocf agents have one", e.ID())
 			e = e.Without("provider")
 		}
@@ -223,16 +229,16 @@ func (u *upgrader) oneRule(set *Element) *Element {
 		return set
 	}
 	u.note("the rules of %q were merged into one", set.ID())
-	any := New("rule", "id", u.newID(set.ID()+"-rule"), "boolean-op", "or", "score", cmp.Or(rules[0].Get("score"), "0")).WithChildren(rules...)
-	return set.WithChildren(append([]*Element{any}, rest...)...)
+	merged := New("rule", "id", u.newID(set.ID()+"-rule"), "boolean-op", "or", "score", cmp.Or(rules[0].Get("score"), "0")).WithChildren(rules...)
+	return set.WithChildren(append([]*Element{merged}, rest...)...)
 }
 
 // rootElement adds missing sections to <cib>, renames its attributes, and drops those that only Heartbeat's daemons used.
 func (u *upgrader) rootElement(root *Element) *Element {
-	for _, must := range Empty().root.children {
-		root, _, _ = descend(root, []string{must.name}, true)
-		for _, section := range must.children {
-			root, _, _ = descend(root, []string{must.name, section.name}, true)
+	for _, required := range Empty().root.children {
+		root, _, _ = descend(root, []string{required.name}, true)
+		for _, section := range required.children {
+			root, _, _ = descend(root, []string{required.name, section.name}, true)
 		}
 	}
 	for _, a := range root.Attrs() {
@@ -240,10 +246,10 @@ func (u *upgrader) rootElement(root *Element) *Element {
 			continue
 		}
 		root = root.Without(a.Name)
-		now := strings.ReplaceAll(a.Name, "_", "-")
-		if r, ok := u.ruleOf("cib").attrs[now]; ok {
-			u.note("%s is now called %s", a.Name, now)
-			root = root.With(now, r.canonical(a.Value))
+		newName := strings.ReplaceAll(a.Name, "_", "-")
+		if r, ok := u.ruleOf("cib").attrs[newName]; ok {
+			u.note("%s is now called %s", a.Name, newName)
+			root = root.With(newName, r.canonical(a.Value))
 		}
 	}
 	return root.With("crm_feature_set", CurrentFeatureSet)
@@ -251,45 +257,46 @@ func (u *upgrader) rootElement(root *Element) *Element {
 
 // fixIDs gives every element that needs one a valid, unique id, and updates the references to renamed resources.
 func (u *upgrader) fixIDs(root *Element) *Element {
-	names, seen := map[string]string{}, map[string]bool{}
-	for _, resources := range []bool{true, false} { // elements that others refer to get to keep their ids first
-		root = u.configuration(root, func(conf *Element) *Element { return u.fixIDsIn(conf, "", resources, names, seen) })
+	renamed, seen := map[string]string{}, map[string]bool{}
+	for _, referablePass := range []bool{true, false} { // elements that others refer to get to keep their ids first
+		root = u.configuration(root, func(conf *Element) *Element { return u.fixIDsIn(conf, "", referablePass, renamed, seen) })
 	}
-	if len(names) == 0 {
+	if len(renamed) == 0 {
 		return root
 	}
-	return rewrite(root, func(e *Element) []*Element { return []*Element{u.redirected(e, names)} })
+	return rewrite(root, func(e *Element) []*Element { return []*Element{u.redirected(e, renamed)} })
 }
 
-// fixIDsIn does one pass of fixIDs over e, for referable elements or for the others. in is the id of the parent, names
-// collects the renamed ids, and seen holds the ids that are assigned.
-func (u *upgrader) fixIDsIn(e *Element, in string, resources bool, names map[string]string, seen map[string]bool) *Element {
+// fixIDsIn does one pass of fixIDs over e and its descendants. The first pass (referablePass) handles the elements that others
+// can refer to, the second all the rest. renamed maps old ids to new ones, and seen holds the ids assigned so far.
+func (u *upgrader) fixIDsIn(e *Element, parentID string, referablePass bool, renamed map[string]string, seen map[string]bool) *Element {
 	referable := IsResource(e.name) || e.name == "template" || e.name == "tag" || e.name == "acl_role"
 	id, has := e.Lookup("id")
 	switch {
-	case referable != resources || !has && !u.needsID(e) || has && !u.declares(e):
-	case has && valueKinds["id"](id) == "" && !seen[id]:
+	case referable != referablePass: // left to the other pass
+	case !has && !u.needsID(e), has && !u.declares(e): // needs no id, or its id is a reference
+	case has && valueKinds["id"](id) == "" && !seen[id]: // valid and unique
 		seen[id] = true
 	default:
-		now := CleanID(cmp.Or(id, in+"-"+e.name))
-		if !IsName(now) {
-			now = "_" + now
+		newID := CleanID(cmp.Or(id, parentID+"-"+e.name))
+		if !IsName(newID) {
+			newID = "_" + newID
 		}
-		if u.taken()[now] {
-			now = u.newID(now)
+		if u.taken()[newID] {
+			newID = u.newID(newID)
 		}
-		u.taken()[now], seen[now] = true, true
-		if has && resources {
-			names[id] = now
+		u.taken()[newID], seen[newID] = true, true
+		if has && referablePass {
+			renamed[id] = newID
 		}
 		if has {
-			u.note("the id %q was changed to %q, because the original was invalid or not unique", id, now)
+			u.note("the id %q was changed to %q, because the original was invalid or not unique", id, newID)
 		}
-		e, id = e.With("id", now), now
+		e, id = e.With("id", newID), newID
 	}
 	children, changed := make([]*Element, len(e.children)), false
 	for i, c := range e.children {
-		children[i] = u.fixIDsIn(c, cmp.Or(id, in), resources, names, seen)
+		children[i] = u.fixIDsIn(c, cmp.Or(id, parentID), referablePass, renamed, seen)
 		changed = changed || children[i] != c
 	}
 	if changed {
@@ -306,14 +313,14 @@ func (v vocabulary) needsID(e *Element) bool {
 }
 
 // redirected updates the references to renamed resources in a constraint, tag or history entry.
-func (v vocabulary) redirected(e *Element, names map[string]string) *Element {
+func (v vocabulary) redirected(e *Element, renamed map[string]string) *Element {
 	follow := func(attr string) {
 		id, instance := e.Get(attr), ""
-		if i := strings.LastIndexByte(id, ':'); i >= 0 && names[id] == "" {
+		if i := strings.LastIndexByte(id, ':'); i >= 0 && renamed[id] == "" {
 			id, instance = id[:i], id[i:]
 		}
-		if now := names[id]; now != "" {
-			e = e.With(attr, now+instance)
+		if newID := renamed[id]; newID != "" {
+			e = e.With(attr, newID+instance)
 		}
 	}
 	for _, a := range e.Attrs() {

@@ -24,7 +24,7 @@ const (
 	OpErase     OpKind = "erase"      // empty the configuration and the status, raise admin_epoch
 	OpPatch     OpKind = "patch"      // apply Data, a <diff format="2">
 	OpBump      OpKind = "bump"       // raise epoch, change nothing else
-	OpUpgrade   OpKind = "upgrade"    // only [upgrader.translate], as in earlier releases; [Upgrade] does more
+	OpUpgrade   OpKind = "upgrade"    // convert to the current schema; does only part of what [Upgrade] does
 )
 
 // Op is one operation on a CIB.
@@ -42,7 +42,7 @@ type Op struct {
 	AllowCreate bool
 }
 
-// Stamp is who changed what and when, as the cib element records it.
+// Stamp says who made a change, and when. Apply records it in attributes of the <cib> element.
 type Stamp struct {
 	Time   time.Time // cib-last-written, in its own location; nothing is written when zero
 	User   string    // update-user
@@ -50,13 +50,10 @@ type Stamp struct {
 	Origin string    // update-origin: the node it ran on
 }
 
-// Apply does all operations in order, or none. expected, if not nil, is the
-// version the caller read: when the CIB has another, nothing is done and the
-// error carries [exit.Old]; [AnyNumUpdates] in it compares the configuration only. Versions move once however many operations there
-// are: epoch when the configuration changed, num_updates when only the status
-// did, neither when nothing did. A configuration must come out without errors
-// by [Validate] unless it had some before. Errors carry the status of the failed operation:
-// [exit.NoSuch], [exit.Exists], [exit.Old], [exit.Config], [exit.DataErr].
+// Apply performs all operations in order, or none, and returns the resulting CIB. If expected is not nil, the CIB must have that
+// version, or the error carries [exit.Old]; see also [AnyNumUpdates]. The version is raised at most once: epoch if the
+// configuration changed, num_updates if only the status did. A valid configuration must stay valid (see [Validate]). Other errors
+// carry [exit.NoSuch], [exit.Exists], [exit.Config] or [exit.DataErr].
 func (c *CIB) Apply(ops []Op, expected *Version, by Stamp) (*CIB, error) {
 	if expected != nil && !expected.expects(c.version) {
 		return c, exit.Errorf(exit.Old, "the CIB is at version %s, not %s: read it again and repeat the change", c.version, *expected)
@@ -89,32 +86,32 @@ func (c *CIB) advance(root *Element, bumped, patched bool, by Stamp) (*CIB, erro
 	if err != nil {
 		return c, err
 	}
-	configuration := bumped || !Equal(c.Configuration(), next.Configuration()) || !equalSettings(c.root, root)
-	if !configuration && Equal(c.Status(), next.Status()) && equalAttrs(c.root, root) {
+	configChanged := bumped || !Equal(c.Configuration(), next.Configuration()) || !equalSettings(c.root, root)
+	if !configChanged && Equal(c.Status(), next.Status()) && equalAttrs(c.root, root) {
 		return c, nil
 	}
 	if d := depth(root); d > DefaultMaxDepth {
 		return c, exit.Errorf(exit.Config, "the change would nest elements %d levels deep, but the limit is %d", d, DefaultMaxDepth)
 	}
-	if configuration {
+	if configChanged {
 		if err := c.accept(root); err != nil {
 			return c, err
 		}
 	}
-	v, err := c.nextVersion(next.version, configuration, patched)
+	v, err := c.nextVersion(next.version, configChanged, patched)
 	if err != nil {
 		return c, err
 	}
 	next = next.WithVersion(v)
-	if configuration && !by.Time.IsZero() {
+	if configChanged && !by.Time.IsZero() {
 		next.root = by.write(next.root)
 	}
 	return next, nil
 }
 
-// nextVersion increments the current version, or a later one that the change has written itself. If a patch has written a
-// later version, that is used as it is.
-func (c *CIB) nextVersion(written Version, configuration, patched bool) (Version, error) {
+// nextVersion returns the version after a change. written is the version in the changed document, which the change may have set
+// itself. If that is newer than the current one, it is incremented instead, or, after a patch, used as it is.
+func (c *CIB) nextVersion(written Version, configChanged, patched bool) (Version, error) {
 	v := c.version
 	switch order := cmp.Or(cmp.Compare(written.AdminEpoch, v.AdminEpoch), cmp.Compare(written.Epoch, v.Epoch)); {
 	case order < 0:
@@ -124,7 +121,7 @@ func (c *CIB) nextVersion(written Version, configuration, patched bool) (Version
 	case order > 0:
 		v = written
 	}
-	if configuration {
+	if configChanged {
 		return Version{v.AdminEpoch, v.Epoch + 1, 0}, nil
 	}
 	return Version{v.AdminEpoch, v.Epoch, v.NumUpdates + 1}, nil
@@ -151,8 +148,8 @@ func equalSettings(a, b *Element) bool {
 	return true
 }
 
-// accept refuses a configuration that has become invalid. One that was invalid
-// already (an old cluster's) may be changed: each step towards a valid one must be possible.
+// accept returns an error if the change to root makes a valid configuration invalid. A configuration that was invalid already,
+// such as an old cluster's, may be changed freely, so that it can be repaired step by step.
 func (c *CIB) accept(root *Element) error {
 	errs := Errors(Validate(root))
 	if len(errs) == 0 || len(Errors(Validate(c.root))) > 0 {
@@ -160,14 +157,13 @@ func (c *CIB) accept(root *Element) error {
 	}
 	lines := make([]string, len(errs))
 	for i, p := range errs {
-		p.Line = 0 // of whatever document the element once came from
+		p.Line = 0 // the line refers to some earlier document, and would mislead
 		lines[i] = p.String()
 	}
 	return exit.Errorf(exit.Config, "the result would not be a valid CIB: %s", strings.Join(lines, "; "))
 }
 
-// write records who made the change on the cib element. Times read as asctime
-// writes them, which clients parse.
+// write records the stamp in the <cib> element. The time has the format of asctime, which clients parse.
 func (s Stamp) write(root *Element) *Element {
 	root = root.With("cib-last-written", s.Time.Format(time.ANSIC))
 	for _, a := range []Attr{{"update-origin", s.Origin}, {"update-client", s.Client}, {"update-user", s.User}} {
@@ -180,8 +176,7 @@ func (s Stamp) write(root *Element) *Element {
 	return root
 }
 
-// apply is one operation on the document. Every operation finds its target,
-// makes a new one and puts it in place.
+// apply performs one operation on the document, and returns the new root.
 func (op Op) apply(root *Element) (*Element, error) {
 	switch op.Kind {
 	case OpErase:
@@ -217,9 +212,8 @@ func (op Op) apply(root *Element) (*Element, error) {
 	return nil, exit.Errorf(exit.Usage, "unknown operation %q", op.Kind)
 }
 
-// target returns the path of the section or XPath match the operation works on, and
-// the part of Data that belongs there. A known section that is missing is made
-// in the root that comes back, if the operation may add something.
+// target finds the section or XPath match that the operation works on. It returns the root, the path of the target, and the part
+// of Data that belongs there. If the section is missing and the operation may add it, the returned root has it.
 func (op Op) target(root *Element) (*Element, Path, *Element, error) {
 	if op.XPath != "" {
 		found, err := findAll(root, op.XPath)
@@ -242,7 +236,8 @@ func (op Op) target(root *Element) (*Element, Path, *Element, error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	adds := op.Kind == OpCreate || op.Kind == OpModify && op.AllowCreate || op.Kind == OpReplace && len(tags) > 0 && data.name == tags[len(tags)-1]
+	replacesSection := op.Kind == OpReplace && len(tags) > 0 && data.name == tags[len(tags)-1]
+	adds := op.Kind == OpCreate || op.Kind == OpModify && op.AllowCreate || replacesSection
 	root, at, ok := descend(root, tags, adds)
 	if !ok {
 		return nil, nil, nil, exit.Errorf(exit.NoSuch, "the CIB has no section %s", strings.Join(tags, "/"))
@@ -250,7 +245,7 @@ func (op Op) target(root *Element) (*Element, Path, *Element, error) {
 	return root, at, data, nil
 }
 
-// sectionOf takes the section out of a whole <cib> or <configuration>; other data it gives back.
+// sectionOf extracts the section from data if that is a whole <cib> or <configuration>. Other data is returned unchanged.
 func sectionOf(data *Element, tags []string) (*Element, error) {
 	inner := data
 	if data.name == "cib" {
@@ -264,8 +259,8 @@ func sectionOf(data *Element, tags []string) (*Element, error) {
 	return inner, nil
 }
 
-// descend follows first children by tag. Missing ones it adds to the root that
-// comes back, or else ok is false.
+// descend follows the tags down from e, and returns e with the path found. If add is set, missing elements are added to the
+// returned root; otherwise ok is false if one is missing.
 func descend(e *Element, tags []string, add bool) (root *Element, at Path, ok bool) {
 	if len(tags) == 0 {
 		return e, nil, true
@@ -284,6 +279,7 @@ func descend(e *Element, tags []string, add bool) (root *Element, at Path, ok bo
 	return e.ReplaceChild(i, child), append(Path{i}, below...), true
 }
 
+// create adds data to the element at the path. If data is the target section itself, its children are added.
 func (op Op) create(root *Element, at Path, data *Element) (*Element, error) {
 	target := at.In(root)
 	if op.XPath == "" && len(at) == 0 && data.name != root.name {
@@ -320,19 +316,13 @@ func createIn(e, data *Element) (*Element, error) {
 
 // indexOf returns the child with like's tag and id (any id when like has none), -1 without one.
 func (e *Element) indexOf(like *Element) int {
-	id, hasID := like.Lookup("id")
-	for i, c := range e.children {
-		if c.name == like.name && (!hasID || c.ID() == id) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(e.children, func(c *Element) bool { return sameKey(c, like) })
 }
 
 func (op Op) modify(root *Element, at Path, data *Element) (*Element, error) {
 	target := at.In(root)
 	if found, ok := findLike(target, data, sameKey); ok {
-		found = append(at[:len(at):len(at)], found...)
+		found = slices.Concat(at, found)
 		return found.Set(root, Merge(found.In(root), data)), nil
 	}
 	if !op.AllowCreate {
@@ -352,11 +342,10 @@ func (op Op) replace(root *Element, at Path, data *Element) (*Element, error) {
 	if !ok {
 		return nil, exit.Errorf(exit.NoSuch, "%s does not exist", describe(data))
 	}
-	return append(at[:len(at):len(at)], found...).Set(root, data), nil
+	return slices.Concat(at, found).Set(root, data), nil
 }
 
-// replaceRoot takes a whole document unless it is older than the one there. A
-// document without status says nothing about it, so the status stays.
+// replaceRoot replaces the whole document, unless data has an older version. If data has no status, the old status is kept.
 func replaceRoot(root, data *Element) (*Element, error) {
 	have, err := versionOf(root)
 	if err != nil {
@@ -396,7 +385,7 @@ func (op Op) delete(root *Element) (*Element, error) {
 		}
 		for _, pattern := range patterns(at.In(root), data) {
 			for p := range matches(at.In(root), pattern, hasAttrs) {
-				found = append(found, append(at[:len(at):len(at)], p...))
+				found = append(found, slices.Concat(at, p))
 				if op.Kind == OpDelete {
 					break
 				}
@@ -423,7 +412,7 @@ func describe(e *Element) string {
 	return pathStep{name: e.name, id: id, hasID: hasID}.String()
 }
 
-// deleteAll removes what the paths lead to, last first so that they stay good.
+// deleteAll removes the elements at the paths, last first, so that a removal does not shift the remaining paths.
 func deleteAll(root *Element, found []Path) (*Element, error) {
 	sortPaths(found)
 	for i := len(found) - 1; i >= 0; i-- {
@@ -431,7 +420,7 @@ func deleteAll(root *Element, found []Path) (*Element, error) {
 			return nil, exit.Errorf(exit.DataErr, "the root element <cib> cannot be deleted: to empty the CIB, use cibadmin --erase")
 		}
 		if i > 0 && isPrefix(found[i-1], found[i]) {
-			continue // goes with its ancestor
+			continue // it is removed together with its ancestor
 		}
 		root = found[i].Set(root, nil)
 	}

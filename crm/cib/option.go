@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// optionCheck returns the check for the value of a known option or meta-attribute, or nil. The schema allows any text
-// there, so a bad value is only a warning, and the default is used. Source: Pacemaker Explained, "Cluster Options" and
-// "Resource Meta-Attributes".
+// optionCheck returns the function that checks the value of a known cluster option or meta-attribute, or nil for other names. The
+// function returns what is wrong, or "". The schema allows any text, so a bad value is only a warning, and the default is used.
+// Source: Pacemaker Explained, "Cluster Options" and "Resource Meta-Attributes".
 func optionCheck(name string) func(string) string {
 	switch name {
 	case "stonith-enabled", "symmetric-cluster", "maintenance-mode", "stop-all-resources", "stop-orphan-resources", "stop-orphan-actions",
@@ -49,8 +49,7 @@ func optionCheck(name string) func(string) string {
 	return nil
 }
 
-// nvpair checks the value of a known option. Instance attributes belong to
-// agents, so only options and meta-attributes are checked.
+// nvpair validates an <nvpair>, and its value if it is a known option or meta-attribute. Agents' parameters are not checked.
 func (v *validator) nvpair(at Path, e *Element) {
 	_, hasID := e.Lookup("id")
 	_, hasRef := e.Lookup("id-ref")
@@ -66,12 +65,13 @@ func (v *validator) nvpair(at Path, e *Element) {
 	if check == nil || !hasValue {
 		return
 	}
-	set := slices.Concat(v.under, at[:len(at)-1]).In(v.root).name
-	if set != "cluster_property_set" && set != "meta_attributes" {
+	parentPath := slices.Concat(v.under, at[:len(at)-1])
+	parentTag := parentPath.In(v.root).name
+	if parentTag != "cluster_property_set" && parentTag != "meta_attributes" {
 		return
 	}
-	if wrong := check(value); wrong != "" {
-		v.add(Warning, at, "%s=%q is not valid, so the default is used: %s", e.Get("name"), value, wrong)
+	if problem := check(value); problem != "" {
+		v.add(Warning, at, "%s=%q is not valid, so the default is used: %s", e.Get("name"), value, problem)
 	} else if e.Get("name") == "clone-max" {
 		v.cloneMax(at, value)
 	}

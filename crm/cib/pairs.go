@@ -9,10 +9,8 @@ func IsResource(tag string) bool {
 	return false
 }
 
-// Pairs yields the name/value pairs that appear in the attribute sets of e with this tag
-// (instance_attributes, meta_attributes, utilization), in document order. It shows what is
-// written, not what is in force: rules, scores and references are for those who know the
-// time and the node (crm/effective, crm/options). It may be called on nil.
+// Pairs yields the nvpairs in e's attribute sets with this tag (such as meta_attributes), in document order. It ignores rules,
+// scores and id-refs; for the values in force, use crm/effective or crm/options. e may be nil.
 func Pairs(e *Element, tag string) func(yield func(*Element) bool) {
 	return func(yield func(*Element) bool) {
 		for set := range e.Each(tag) {

@@ -12,9 +12,7 @@ import (
 	"github.com/tdewolff/parse/v2/xml"
 )
 
-// These are the default limits of [Parse]. A CIB of 5000
-// resources on 16 nodes is about 60 MB; nothing in the vocabulary nests deeper
-// than 20.
+// These are the default limits of [Parse]. A CIB of 5000 resources on 16 nodes is about 60 MB, and nests at most 20 deep.
 const (
 	DefaultMaxBytes = 256 << 20
 	DefaultMaxDepth = 100
@@ -37,22 +35,21 @@ type SyntaxError struct {
 
 func (e *SyntaxError) Error() string { return fmt.Sprintf("XML line %d: %s", e.Line, e.Msg) }
 
-// Parse reads one XML document and returns its root. It is strict about
-// well-formedness and refuses what a CIB never has: document types and
-// encodings other than UTF-8. Processing instructions and comments outside the
-// root are dropped; comments inside become children named "#comment". White
-// space around text is not kept. The error is a [*SyntaxError].
+// Parse reads one XML document and returns its root. It is strict about well-formedness, and refuses document types and encodings
+// other than UTF-8. Processing instructions, comments outside the root and white space around text are dropped; other comments
+// become children named "#comment". The error is a [*SyntaxError].
 func Parse(doc []byte, limits ...Limit) (*Element, error) {
 	p := newParser(len(doc), limits)
 	if len(doc) > p.maxBytes {
 		return nil, p.errorf("document of %d bytes is larger than the limit of %d", len(doc), p.maxBytes)
 	}
 	doc = bytes.TrimPrefix(doc, []byte("\xef\xbb\xbf"))
-	return p.finish(doc[p.plain(doc, 0):], true)
+	parsed := p.plain(doc, 0) // the fast path (plain.go) reads as far as it can
+	return p.finish(doc[parsed:], true)
 }
 
 func newParser(size int, limits []Limit) *parser {
-	p := &parser{maxBytes: DefaultMaxBytes, maxDepth: DefaultMaxDepth, line: 1, symbols: make(map[string]*symbol, 64), tag: &symbol{}, room: min(size, textSlab)}
+	p := &parser{maxBytes: DefaultMaxBytes, maxDepth: DefaultMaxDepth, line: 1, symbols: make(map[string]*symbol, 64), tag: &symbol{}, textSlabSize: min(size, textSlab)}
 	for _, l := range limits {
 		l(p)
 	}
@@ -81,31 +78,30 @@ func (p *parser) finish(rest []byte, plain bool) (*Element, error) {
 	}
 }
 
-// parser holds one run of Parse. Elements and values are cut from slabs:
-// one allocation for many of them is most of the speed.
+// parser holds the state of one Parse. For speed, it allocates elements and values in batches ("slabs").
 type parser struct {
 	lex                *xml.Lexer
 	line               int
 	maxBytes, maxDepth int
 
 	root    *Element
-	open    []frame
+	open    []frame            // the elements whose end tag is still to come, innermost last
 	kids    []*Element         // children of all open elements, innermost last
 	symbols map[string]*symbol // the interned names
 	tag     *symbol            // the name of the last start tag that the fast path read
 
-	slab        int // the size of the last element slab
-	elementSlab []Element
-	childSlab   []*Element
-	values      []string        // of the tag being read, at the start of what is left of a slab
-	texts       strings.Builder // the slab for attribute values
-	room        int             // the size of a new slab for texts
+	elementSlabSize int // the size of the last element slab
+	elementSlab     []Element
+	childSlab       []*Element
+	values          []string        // attribute values of the current tag; its spare capacity is the slab
+	texts           strings.Builder // the slab for attribute values
+	textSlabSize    int             // the size of a new slab for texts
 }
 
 // frame is an element whose end tag has not been seen.
 type frame struct {
 	e        *Element
-	kidsFrom int
+	kidsFrom int // where its children begin in parser.kids
 	text     []byte
 }
 
@@ -113,7 +109,7 @@ func (p *parser) errorf(format string, args ...any) error {
 	return &SyntaxError{p.line, fmt.Sprintf(format, args...)}
 }
 
-// next reads what the lexer finds next. The error after the last is io.EOF.
+// next processes the lexer's next token. It returns io.EOF at the end of the document.
 func (p *parser) next() error {
 	kind, data := p.lex.Next()
 	if err := p.token(kind, data); err != nil {
@@ -158,7 +154,7 @@ func (p *parser) token(kind xml.TokenType, data []byte) error {
 	return p.errorf("unexpected %s", kind)
 }
 
-// end is called when the lexer has nothing more to give.
+// end checks that the document is complete when the lexer has no more tokens. It returns io.EOF if so.
 func (p *parser) end() error {
 	if err := p.lex.Err(); err != io.EOF {
 		return p.errorf("NUL byte in document")
@@ -216,7 +212,7 @@ func (p *parser) begin(s *attrPrefix, line int, closed bool) {
 	}
 }
 
-// attribute reads one attribute, and returns s extended by it.
+// attribute reads one attribute. s stands for the tag and the attribute names read so far; the result includes the new name.
 func (p *parser) attribute(s *attrPrefix, data []byte) (*attrPrefix, error) {
 	name, quoted := p.lex.Text(), p.lex.AttrVal()
 	p.line += bytes.Count(data, newline) // the lexer has already made blanks of line ends inside the value
@@ -393,7 +389,7 @@ func entity(name string) (rune, bool) {
 	}
 	var r rune
 	for _, c := range digits {
-		d := rune(strings.IndexRune("0123456789abcdef", c|0x20))
+		d := rune(strings.IndexRune("0123456789abcdef", c|0x20)) // 0x20 makes a letter lower case
 		if '0' <= c && c <= '9' {
 			d = c - '0'
 		}
@@ -438,8 +434,8 @@ func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\
 
 func (p *parser) newElement(a attributes, line int) *Element {
 	if len(p.elementSlab) == 0 {
-		p.slab = min(2*p.slab+2, 128) // start small: any element that is kept holds on to its whole slab
-		p.elementSlab = make([]Element, p.slab)
+		p.elementSlabSize = min(2*p.elementSlabSize+2, 128) // start small: any element that is kept holds on to its whole slab
+		p.elementSlab = make([]Element, p.elementSlabSize)
 	}
 	e := &p.elementSlab[0]
 	p.elementSlab = p.elementSlab[1:]
@@ -454,21 +450,21 @@ const textSlab = 64 << 10
 func (p *parser) keep(value string) string {
 	if p.texts.Cap()-p.texts.Len() < len(value) {
 		p.texts.Reset()
-		p.texts.Grow(max(p.room, len(value)))
+		p.texts.Grow(max(p.textSlabSize, len(value)))
 	}
 	p.texts.WriteString(value)
 	return p.texts.String()[p.texts.Len()-len(value):]
 }
 
-// addValue adds to the values of the tag being read, in a new slab if they have come to the end of one.
+// addValue appends an attribute value of the current tag. If the slab is full, it moves the tag's values to a new one.
 func (p *parser) addValue(value string) {
 	if n := len(p.values); n == cap(p.values) {
-		p.values = append(make([]string, 0, max(8, 8*p.slab, 2*n)), p.values...)
+		p.values = append(make([]string, 0, max(8, 8*p.elementSlabSize, 2*n)), p.values...)
 	}
 	p.values = append(p.values, value)
 }
 
-// takeAttrs returns the attributes of the tag that has been read; the next one's values come after theirs.
+// takeAttrs returns the attributes of the tag just read, and leaves the rest of the slab for the next tag.
 func (p *parser) takeAttrs(s *attrPrefix) attributes {
 	n := len(p.values)
 	a := attributes{s.layout, p.values[:n:n]}
@@ -482,7 +478,7 @@ func (p *parser) newChildren(kids []*Element) []*Element {
 		return nil
 	}
 	if len(p.childSlab) < n {
-		p.childSlab = make([]*Element, max(2*p.slab, n))
+		p.childSlab = make([]*Element, max(2*p.elementSlabSize, n))
 	}
 	children := p.childSlab[:n:n]
 	p.childSlab = p.childSlab[n:]

@@ -155,13 +155,12 @@ func parseChange(e *Element) (Change, error) {
 	return c, nil
 }
 
-// Apply makes the changes on root. It does not check versions. Deleting what
-// is not there is not an error; any other path that leads nowhere is, and carries
-// [exit.Error] as cibadmin does for a patch that does not fit.
+// Apply applies the changes to root, without checking versions. Deleting a missing element is not an error. Any other path that
+// is not found gives an error with [exit.Error], as in cibadmin.
 func (p Patch) Apply(root *Element) (*Element, error) {
 	w := &draftElement{e: root}
-	top := &draftElement{kids: []*draftElement{w}, open: true}
-	var inserts []insert
+	top := &draftElement{kids: []*draftElement{w}, expanded: true} // an artificial parent, so that the root has one too
+	var inserts []insert                                           // deferred, because their positions refer to the final document
 	for _, c := range p.Changes {
 		if c.Kind == ChangeCreate && c.Path == "/" {
 			top.kids[0] = &draftElement{e: c.Element}
@@ -180,16 +179,16 @@ func (p Patch) Apply(root *Element) (*Element, error) {
 	return top.kids[0].element(), nil
 }
 
-// draftElement is a mutable element while a patch is applied. Its children are expanded (open) only along the patch's paths.
+// draftElement is a mutable element while a patch is applied. Its children are expanded only along the patch's paths.
 type draftElement struct {
-	e    *Element
-	kids []*draftElement
-	open bool
+	e        *Element
+	kids     []*draftElement
+	expanded bool
 }
 
 func (w *draftElement) children() []*draftElement {
-	if !w.open {
-		w.open = true
+	if !w.expanded {
+		w.expanded = true
 		w.kids = make([]*draftElement, len(w.e.children))
 		for i, c := range w.e.children {
 			w.kids[i] = &draftElement{e: c}
@@ -199,7 +198,7 @@ func (w *draftElement) children() []*draftElement {
 }
 
 func (w *draftElement) element() *Element {
-	if !w.open {
+	if !w.expanded {
 		return w.e
 	}
 	children := make([]*Element, len(w.kids))
@@ -215,12 +214,13 @@ type insert struct {
 	position      int
 }
 
+// perform applies one change below w. A creation or move is not carried out yet, but returned for placeAll.
 func (w *draftElement) perform(c Change) ([]insert, error) {
-	comment := -1
+	commentPosition := -1
 	if c.Kind == ChangeDelete {
-		comment = c.Position
+		commentPosition = c.Position
 	}
-	parent, i, err := w.find(c.Path, comment)
+	parent, i, err := w.find(c.Path, commentPosition)
 	if c.Kind == ChangeDelete && err != nil {
 		return nil, nil
 	}
@@ -241,8 +241,8 @@ func (w *draftElement) perform(c Change) ([]insert, error) {
 	return nil, nil
 }
 
-// modified is e with the change's attributes. With a change-list only those
-// are touched, so that patches of different people to one element merge.
+// modified returns e with a modify change applied. If the change lists attributes to set or unset, only those are touched, so
+// that patches to different attributes of one element do not undo each other. Otherwise c.Element gives all attributes.
 func (c Change) modified(e *Element) *Element {
 	for _, a := range c.Set {
 		e = e.With(a.Name, a.Value)
@@ -260,8 +260,8 @@ func (c Change) modified(e *Element) *Element {
 	return e
 }
 
-// placeAll takes out what moves, then puts everything in, parent by parent,
-// lowest final position first; what has none goes last.
+// placeAll puts created and moved children at their final positions. For each parent, it removes the moved children, and then
+// inserts all in the order of their positions. Those without a position go last.
 func placeAll(inserts []insert) {
 	byParent := make(map[*draftElement][]insert)
 	for _, in := range inserts {
@@ -293,10 +293,9 @@ func byPosition(a, b insert) int {
 	return cmp.Compare(uint(max(a.position, -1)), uint(max(b.position, -1)))
 }
 
-// find resolves an id path: the parent and the target's place among its
-// children. A step is tag, tag[@id='…'] or tag[n]. A last step "comment" is the
-// comment at that position, unless the position is -1.
-func (w *draftElement) find(path string, comment int) (parent *draftElement, i int, err error) {
+// find resolves a path, and returns the target's parent and its index among the children. A step is tag, tag[@id='…'] or tag[n].
+// A last step "comment" means the comment at commentPosition, unless that is -1.
+func (w *draftElement) find(path string, commentPosition int) (parent *draftElement, i int, err error) {
 	at := w
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {
@@ -311,8 +310,9 @@ func (w *draftElement) find(path string, comment int) (parent *draftElement, i i
 			at = parent.children()[i]
 		}
 		parent = at
-		if s.name == "comment" && rest == "" && comment >= 0 && comment < len(parent.children()) && parent.kids[comment].e.name == commentName {
-			return parent, comment, nil
+		wantsComment := s.name == "comment" && rest == "" && commentPosition >= 0
+		if wantsComment && commentPosition < len(parent.children()) && parent.kids[commentPosition].e.name == commentName {
+			return parent, commentPosition, nil
 		}
 		if i = s.among(parent.children()); i < 0 {
 			return nil, 0, fmt.Errorf("no %s at that path", s)

@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Path leads from a root element to one below it: positions among children
-// (comments count), outermost first. The empty path is the root itself. It is
-// good only for the tree it was found in.
+// Path locates an element below a root by its child indexes, outermost first; comments count as children. The empty path is the
+// root itself. A path is valid only for the tree that it was found in.
 type Path []int
 
 // In returns the element the path leads to.
@@ -39,9 +38,9 @@ func (p Path) Set(root, e *Element) *Element {
 	return root.ReplaceChild(p[0], child)
 }
 
-// IDPath writes the path as patches and error messages do: tags, each with its
-// id where it has one, and where ids do not tell siblings apart the position
-// among those of the same tag: /cib/configuration/resources/primitive[@id='p']/meta_attributes[2].
+// IDPath formats the path for patches and error messages, as in
+// /cib/configuration/resources/primitive[@id='p']/meta_attributes[2]. An element without an id gets its position among the
+// siblings with the same tag, if there are several.
 func (p Path) IDPath(root *Element) string {
 	var b strings.Builder
 	b.WriteString("/" + step(root, nil))
@@ -80,8 +79,7 @@ func step(e, parent *Element) string {
 	return name + "[" + strconv.Itoa(nth) + "]"
 }
 
-// quoteXPath makes an XPath string literal. XPath 1.0 has no escapes: a text
-// with both kinds of quotes takes concat().
+// quoteXPath makes an XPath string literal. XPath 1.0 has no escapes, so a text with both kinds of quotes needs concat().
 func quoteXPath(s string) string {
 	switch {
 	case !strings.Contains(s, "'"):
@@ -92,8 +90,7 @@ func quoteXPath(s string) string {
 	return "concat('" + strings.ReplaceAll(s, "'", `',"'",'`) + "')"
 }
 
-// Walk yields root and all elements below it in document order, each with its
-// path. The path is reused: clone it to keep it.
+// Walk yields root and its descendants in document order, each with its path. The path is reused: clone it to keep it.
 func Walk(root *Element) func(yield func(Path, *Element) bool) {
 	return func(yield func(Path, *Element) bool) {
 		if root != nil {

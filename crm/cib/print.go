@@ -16,11 +16,10 @@ func (e *Element) String() string {
 	return strings.TrimSuffix(strings.Join(append(pieces, string(rest)), ""), "\n")
 }
 
-// AppendXML appends the element as cibadmin prints it: two blanks for each
-// level, one element on a line, attributes in their order, a final line end.
+// AppendXML appends the element as cibadmin prints it: one element per line, indented by two spaces, with a final newline.
 func (e *Element) AppendXML(b []byte) []byte { return e.appendIndented(b, 0, nil) }
 
-// WriteTo writes the same text, piece by piece.
+// WriteTo writes the text of [Element.AppendXML] to w, in chunks.
 func (e *Element) WriteTo(w io.Writer) (written int64, err error) {
 	write := func(b []byte) {
 		if err == nil {
@@ -33,10 +32,10 @@ func (e *Element) WriteTo(w io.Writer) (written int64, err error) {
 	return written, err
 }
 
-// appendIndented appends e at the given depth. Unless take is nil, it passes each full chunk to take and reuses b.
-func (e *Element) appendIndented(b []byte, depth int, take func([]byte)) []byte {
-	if take != nil && len(b) >= chunkSize {
-		take(b)
+// appendIndented appends e at the given depth. Unless flush is nil, it passes each full chunk to flush and reuses b.
+func (e *Element) appendIndented(b []byte, depth int, flush func([]byte)) []byte {
+	if flush != nil && len(b) >= chunkSize {
+		flush(b)
 		b = b[:0]
 	}
 	for range depth {
@@ -54,7 +53,7 @@ func (e *Element) appendIndented(b []byte, depth int, take func([]byte)) []byte 
 	default:
 		b = append(appendEscaped(append(b, '>'), e.Text(), false), '\n')
 		for _, c := range e.children {
-			b = c.appendIndented(b, depth+1, take)
+			b = c.appendIndented(b, depth+1, flush)
 		}
 		for range depth {
 			b = append(b, "  "...)
@@ -99,40 +98,39 @@ func appendComment(b []byte, text string) []byte {
 	return append(append(append(b, "<!--"...), text...), "-->"...)
 }
 
-// appendEscaped writes text so that a parser reads the same text back. In
-// attributes that includes white space other than blanks, which a parser would
-// make blanks of. Characters that XML cannot hold at all become U+FFFD.
+// appendEscaped appends s, escaped so that a parser reads the same text back. In attributes, tabs and newlines are escaped too,
+// because a parser would turn them into spaces. Characters that XML cannot hold become U+FFFD.
 func appendEscaped(b []byte, s string, inAttr bool) []byte {
-	from := 0
+	copied := 0
 	for i, r := range s {
-		var as string
+		var escaped string
 		switch {
 		case r == '&':
-			as = "&amp;"
+			escaped = "&amp;"
 		case r == '<':
-			as = "&lt;"
+			escaped = "&lt;"
 		case r == '>':
-			as = "&gt;"
+			escaped = "&gt;"
 		case r == '\'' && inAttr:
-			as = "&apos;"
+			escaped = "&apos;"
 		case r == '"' && inAttr:
-			as = "&quot;"
+			escaped = "&quot;"
 		case r == '\r':
-			as = "&#13;"
+			escaped = "&#13;"
 		case r == '\n' && inAttr:
-			as = "&#10;"
+			escaped = "&#10;"
 		case r == '\t' && inAttr:
-			as = "&#9;"
+			escaped = "&#9;"
 		case r >= ' ' && r < 0xD800 || isChar(r) && r != '\uFFFD':
 			continue
 		default: // a control character, or bytes that are not UTF-8
-			as = "\uFFFD"
+			escaped = "\uFFFD"
 		}
-		b = append(append(b, s[from:i]...), as...)
-		from = i + len(string(r))
+		b = append(append(b, s[copied:i]...), escaped...)
+		copied = i + len(string(r))
 		if r == '\uFFFD' && !strings.HasPrefix(s[i:], "\uFFFD") {
-			from = i + 1 // one byte that is not UTF-8
+			copied = i + 1 // one byte that is not UTF-8
 		}
 	}
-	return append(b, s[from:]...)
+	return append(b, s[copied:]...)
 }

@@ -2,8 +2,7 @@ package cib
 
 import "slices"
 
-// configSections are the scopes below configuration, in the order a new
-// document has them.
+// configSections are the sections inside <configuration>, in the order in which a new document has them.
 var configSections = []string{
 	"crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults",
 	"fencing-topology", "acls", "tags", "alerts",
@@ -14,7 +13,7 @@ func Sections() []string {
 	return append([]string{"configuration"}, append(slices.Clone(configSections), "status", "tickets")...)
 }
 
-// sectionPath returns the tags below the root for a scope name.
+// sectionPath returns the tags that lead from the root to a section, given by its name ("scope") in cibadmin --scope.
 func sectionPath(scope string) ([]string, bool) {
 	switch {
 	case scope == "" || scope == "cib" || scope == "all":

@@ -97,14 +97,10 @@ func (v *validator) node(at Path, e *Element) {
 	}
 }
 
-// operations finds recurring operations that collide: the executor tells them
-// apart by name and interval only.
+// operations checks the operations of a primitive. Recurring ones must differ in name or interval, which identify them at run
+// time.
 func (v *validator) operations(at Path, e *Element) {
-	lists := 0
-	for range e.Each("operations") {
-		lists++
-	}
-	if lists > 1 {
+	if lists := e.count("operations"); lists > 1 {
 		v.add(Error, at, "<operations> appears %d times: put all operations into a single <operations> element", lists)
 	}
 	seen := make(map[string]string)
@@ -214,7 +210,9 @@ func (v *validator) order(at Path, e *Element) {
 	if e.Get("kind") != "" && e.Get("score") != "" {
 		v.add(Error, at, "kind and score are mutually exclusive: remove score")
 	}
-	if e.Get("first") != "" && e.Get("first") == e.Get("then") && cmp.Or(e.Get("first-action"), "start") == cmp.Or(e.Get("then-action"), e.Get("first-action"), "start") {
+	firstAction := cmp.Or(e.Get("first-action"), "start")
+	thenAction := cmp.Or(e.Get("then-action"), firstAction)
+	if e.Get("first") != "" && e.Get("first") == e.Get("then") && firstAction == thenAction {
 		v.add(Warning, at, "%q is ordered after itself", e.Get("first"))
 	}
 }
@@ -307,52 +305,51 @@ func (v *validator) set(at Path, e *Element) {
 	if e.name == "resource_set" && hasID && e.Child("resource_ref") == nil {
 		v.add(Error, at, "the resource set contains no resources")
 	}
-	rules := 0
-	for range e.Each("rule") {
-		rules++
-	}
-	if rules > 1 {
+	if rules := e.count("rule"); rules > 1 {
 		v.add(Error, at, "<%s> has %d rules, but only one is allowed: combine them", e.name, rules)
 	}
 }
 
-// orderCycles finds resources that must each start after the other.
+// count returns the number of children with the tag. It may be called on nil.
+func (e *Element) count(tag string) int { return len(slices.Collect(e.Each(tag))) }
+
+// orderCycles warns of mandatory start orders that form a cycle (A before B before A). It uses a depth-first search.
 func (v *validator) orderCycles(constraints *Element) {
-	next := make(map[string][]string)
-	where := make(map[string]Path)
+	successors := make(map[string][]string)
+	constraintPath := make(map[string]Path)
 	for at, e := range Walk(constraints) {
-		if e.name != "rsc_order" || e.Get("kind") == "Optional" || e.Get("kind") == "Serialize" || e.Get("kind") == "" && score.ParseOr(e.Get("score"), 1) <= 0 {
+		kind, first, then := e.Get("kind"), e.Get("first"), e.Get("then")
+		optional := kind == "Optional" || kind == "Serialize" || kind == "" && score.ParseOr(e.Get("score"), 1) <= 0
+		ordersStarts := cmp.Or(e.Get("first-action"), "start") == "start" && cmp.Or(e.Get("then-action"), "start") == "start"
+		if e.name != "rsc_order" || optional || !ordersStarts || first == "" || first == then {
 			continue
 		}
-		if cmp.Or(e.Get("first-action"), "start") != "start" || cmp.Or(e.Get("then-action"), "start") != "start" || e.Get("first") == "" || e.Get("first") == e.Get("then") {
-			continue
-		}
-		next[e.Get("first")] = append(next[e.Get("first")], e.Get("then"))
-		where[e.Get("first")+" "+e.Get("then")] = slices.Clone(at)
+		successors[first] = append(successors[first], then)
+		constraintPath[first+" "+then] = slices.Clone(at)
 	}
 	const (
-		fresh = iota
-		open
+		unvisited = iota
+		onTrail
 		done
 	)
 	state := make(map[string]int)
 	var visit func(rsc string, trail []string)
 	visit = func(rsc string, trail []string) {
-		state[rsc] = open
+		state[rsc] = onTrail
 		trail = append(trail, rsc)
-		for _, then := range next[rsc] {
+		for _, then := range successors[rsc] {
 			switch state[then] {
-			case open:
-				circle := append(slices.Clone(trail[slices.Index(trail, then):]), then)
-				v.add(Warning, where[rsc+" "+then], "these resources will never start, because their order constraints form a cycle: %s", strings.Join(circle, ", "))
-			case fresh:
+			case onTrail:
+				cycle := append(slices.Clone(trail[slices.Index(trail, then):]), then)
+				v.add(Warning, constraintPath[rsc+" "+then], "these resources will never start, because their order constraints form a cycle: %s", strings.Join(cycle, ", "))
+			case unvisited:
 				visit(then, trail)
 			}
 		}
 		state[rsc] = done
 	}
-	for _, rsc := range slices.Sorted(maps.Keys(next)) {
-		if state[rsc] == fresh {
+	for _, rsc := range slices.Sorted(maps.Keys(successors)) {
+		if state[rsc] == unvisited {
 			visit(rsc, nil)
 		}
 	}

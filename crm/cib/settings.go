@@ -14,7 +14,7 @@ import (
 // opSettings are the meta attributes of an operation that could also be written among its parameters.
 var opSettings = []string{"enabled", "interval-origin", "on-fail", "record-pending", "role", "start-delay", "timeout"}
 
-// settings moves those settings to where they are read now.
+// settings moves obsolete settings of operations, resources and defaults to where they are read now, or drops them.
 func (u *upgrader) settings(conf *Element) *Element {
 	return rewrite(conf, func(e *Element) []*Element {
 		switch {
@@ -22,7 +22,8 @@ func (u *upgrader) settings(conf *Element) *Element {
 			e = u.opMeta(e)
 		case e.name == "op_defaults":
 			var sets []*Element
-			if e, sets = takePairs(e, named("requires")); sets != nil {
+			e, sets = takePairs(e, named("requires"))
+			if sets != nil {
 				u.lose("the attribute \"requires\" is no longer supported in op_defaults; set it in rsc_defaults instead")
 			}
 		case e.name == "rsc_defaults":
@@ -34,12 +35,12 @@ func (u *upgrader) settings(conf *Element) *Element {
 	})
 }
 
-// named chooses the pairs with these names, in any set.
+// named returns a filter for takePairs that selects the nvpairs with these names, in any set.
 func named(names ...string) func(set, pair *Element) bool {
 	return func(_, pair *Element) bool { return slices.Contains(names, pair.Get("name")) }
 }
 
-// namedMeta chooses them among meta attributes only.
+// namedMeta is like named, but selects only in meta_attributes sets.
 func namedMeta(names ...string) func(set, pair *Element) bool {
 	return func(set, pair *Element) bool { return set.name == "meta_attributes" && named(names...)(set, pair) }
 }
@@ -122,7 +123,8 @@ func (u *upgrader) opMeta(op *Element) *Element {
 	return u.asMeta(op, sets)
 }
 
-// moveRequires moves "requires" from the start operation, or else the promote, to the resource. On others it had no effect.
+// moveRequires moves "requires" from a resource's start operation, or else its promote, to the resource's meta attributes. On
+// other operations the setting had no effect, and is dropped.
 func (u *upgrader) moveRequires(e *Element) *Element {
 	found := map[string][]*Element{} // by operation
 	i := e.IndexFunc(func(c *Element) bool { return c.name == "operations" })
@@ -135,7 +137,9 @@ func (u *upgrader) moveRequires(e *Element) *Element {
 		}
 		op, sets := takePairs(op, named("requires"))
 		if value, has := op.Lookup("requires"); has {
-			op, sets = op.Without("requires"), slices.Insert(sets, 0, New("meta_attributes").Append(u.pair(e.ID()+"-meta_attributes", "requires", value)))
+			pair := u.pair(e.ID()+"-meta_attributes", "requires", value)
+			sets = slices.Insert(sets, 0, New("meta_attributes").Append(pair))
+			op = op.Without("requires")
 		}
 		if sets != nil {
 			u.note("the \"requires\" setting on operations of %q is now a meta-attribute of the resource", e.ID())
@@ -169,8 +173,9 @@ func (u *upgrader) infiniteFailureStickiness(e *Element) *Element {
 // isolation gives a resource with the obsolete isolation settings target-role=Stopped, or it would run outside its container.
 func (u *upgrader) isolation(e *Element) *Element {
 	e, sets := takePairs(e, namedMeta("isolation", "isolation-wrapper", "isolation-host", "isolation-instance"))
-	settings := e.WithChildren(sets...)
-	if on, _ := valueIn(settings, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
+	value, _ := valueIn(e.WithChildren(sets...), isAttributeSet, "isolation")
+	disabled := slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(value))
+	if sets == nil || disabled {
 		return e
 	}
 	u.lose("Systole does not support the isolation setting of %s, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker", describe(e))

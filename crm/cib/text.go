@@ -20,8 +20,7 @@ func Clean(text string) string {
 // IsName reports whether text may name an element or attribute.
 func IsName(text string) bool { return isName([]byte(text)) }
 
-// CleanID makes an id of text: what an id cannot hold becomes a dot, as in the
-// ids Pacemaker makes ("fail-count-r#stop_0" → "fail-count-r.stop_0").
+// CleanID replaces the characters that an id cannot hold with dots, as Pacemaker does: "r#stop_0" becomes "r.stop_0".
 func CleanID(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == ':' || !IsName("_"+string(r)) {

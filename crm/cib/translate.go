@@ -38,7 +38,7 @@ func (u *upgrader) newID(base string) string {
 	return id
 }
 
-// configuration replaces the configuration section by what f makes of it.
+// configuration returns root with f applied to its configuration section.
 func (u *upgrader) configuration(root *Element, f func(*Element) *Element) *Element {
 	i := root.IndexFunc(func(e *Element) bool { return e.name == "configuration" })
 	if i < 0 {
@@ -47,8 +47,8 @@ func (u *upgrader) configuration(root *Element, f func(*Element) *Element) *Elem
 	return root.ReplaceChild(i, f(root.children[i]))
 }
 
-// rewrite replaces every element by what f makes of it, children first. f may
-// give several elements, or none, for one. Unchanged parts are shared.
+// rewrite replaces every descendant of e, children first, with the elements that f returns for it: none, one or several. f is not
+// called for e itself. Unchanged subtrees are shared.
 func rewrite(e *Element, f func(*Element) []*Element) *Element {
 	children := make([]*Element, 0, len(e.children))
 	changed := false
@@ -86,10 +86,7 @@ func (u *upgrader) withMeta(e *Element, name, value string) *Element {
 			return e
 		}
 	}
-	i := e.IndexFunc(func(c *Element) bool {
-		return c.name == "meta_attributes" && c.Get("id-ref") == "" && c.Child("rule") == nil
-	})
-	if i >= 0 {
+	if i := e.IndexFunc(isPlainMeta); i >= 0 {
 		set := e.children[i]
 		return e.ReplaceChild(i, set.Append(u.pair(set.ID(), name, value)))
 	}
@@ -101,8 +98,7 @@ func (u *upgrader) pair(setID, name, value string) *Element {
 	return New("nvpair", "id", u.newID(setID+"-"+name), "name", name, "value", value)
 }
 
-// movedOptions are cluster options that are defaults of resources and
-// operations now.
+// movedOptions lists the old cluster options that are now defaults of resources or operations, with their new place.
 var movedOptions = map[string]struct{ section, name string }{
 	"default-resource-stickiness": {"rsc_defaults", "resource-stickiness"},
 	"is-managed-default":          {"rsc_defaults", "is-managed"},
@@ -120,8 +116,7 @@ func MovedOption(name string) (section, now string) {
 // goneOptions have no meaning any more.
 var goneOptions = []string{"default-resource-failure-stickiness", "short-resource-names", "ignore-missing-agents", "notification-agent", "notification-recipient", "transition-idle-timeout"}
 
-// defaults moves cluster options to where they are read today, and puts hyphens
-// in place of underscores in their names.
+// defaults moves or drops obsolete cluster options, and replaces underscores with hyphens in the names of the other known ones.
 func (u *upgrader) defaults(configuration *Element) *Element {
 	moved := make(map[string][]*Element)
 	next := rewrite(configuration, func(e *Element) []*Element {
@@ -160,8 +155,7 @@ func (u *upgrader) defaults(configuration *Element) *Element {
 	return next
 }
 
-// operation moves requires (prereq of old) from the start operation to the
-// resource, where it is read now. Nodes of type normal are members.
+// operation moves "requires" from a start operation to its resource. It also changes the node type "normal" to "member".
 func (u *upgrader) operation(e *Element) []*Element {
 	if e.name == "node" && e.Get("type") == "normal" {
 		return []*Element{e.With("type", "member")}
@@ -190,14 +184,14 @@ func (u *upgrader) operation(e *Element) []*Element {
 	return []*Element{next}
 }
 
-// acls turns ACLs as they were before 2.0 into roles and targets: users become
-// targets, and what a user was allowed by itself becomes a role of its own.
+// acls converts the old ACL syntax. An acl_user becomes an acl_target, and the permissions given directly to that user move into
+// a new role.
 func (u *upgrader) acls(configuration *Element) *Element {
 	return rewrite(configuration, func(e *Element) []*Element {
 		switch e.name {
 		case "read", "write", "deny":
 			p := New("acl_permission", "id", e.ID(), "kind", e.name)
-			for _, a := range []Attr{{"tag", "object-type"}, {"ref", "reference"}, {"xpath", "xpath"}, {"attribute", "attribute"}} {
+			for _, a := range []Attr{{"tag", "object-type"}, {"ref", "reference"}, {"xpath", "xpath"}, {"attribute", "attribute"}} { // old name, new name
 				if v, ok := e.Lookup(a.Name); ok {
 					p = p.With(a.Value, v)
 				}
@@ -213,6 +207,7 @@ func (u *upgrader) acls(configuration *Element) *Element {
 	})
 }
 
+// target converts an acl_user. It returns the acl_target, preceded by a new role if the user had permissions of its own.
 func (u *upgrader) target(user *Element) []*Element {
 	target := user.renamed("acl_target")
 	target.children = nil

@@ -37,20 +37,21 @@ func (op Op) CheckTargets(root *Element) error {
 	return checkTarget(data, candidates, located)
 }
 
-// checkTarget checks that data identifies the first of the candidates that has its key, and likewise for the children of data.
-// located says that an id or an XPath has already narrowed the candidates to one object.
+// checkTarget returns an error if data, or a descendant, has no id and may not mean the element that it would be matched to: the
+// first candidate with its tag. located is true if an id or an XPath has already narrowed the candidates to one object.
 func checkTarget(data *Element, candidates []*Element, located bool) error {
-	like := slices.DeleteFunc(slices.Clone(candidates), func(e *Element) bool { return !sameKey(e, data) })
-	if len(like) == 0 || data.name == commentName || isReference(data) {
+	matching := slices.DeleteFunc(slices.Clone(candidates), func(e *Element) bool { return !sameKey(e, data) })
+	if len(matching) == 0 || data.name == commentName || isReference(data) {
 		return nil
 	}
-	target := like[0]
+	target := matching[0]
 	if data.ID() == "" {
 		name := data.Get("name")
-		ambiguous := slices.ContainsFunc(like[1:], func(e *Element) bool { return name == "" || e.Get("name") == name })
-		// That a cluster has only one node or one constraint does not show that this one is meant.
+		ambiguous := slices.ContainsFunc(matching[1:], func(e *Element) bool { return name == "" || e.Get("name") == name })
+		// Even a single match may be an accident: <node uname="b"/> would overwrite the cluster's only node, whatever its name.
 		arbitrary := !located && name == "" && target.ID() != "" && len(data.attrs) > 0
-		if ambiguous || arbitrary || name != "" && name != target.Get("name") {
+		wrongName := name != "" && name != target.Get("name")
+		if ambiguous || arbitrary || wrongName {
 			return exit.Errorf(exit.NoSuch, "the given <%s> has no id, so it is unclear which element to change; add the id of the element, or select one element with --xpath", data.name)
 		}
 	}

@@ -14,7 +14,7 @@ const newerSchema = "pacemaker-4.0"
 type Notes struct {
 	Changed []string // what was rewritten with the same meaning
 	Lost    []string // what has no equivalent
-	// Programs are those of Lost that are about old fence plugins and Heartbeat scripts. Their resources are still in the document.
+	// Programs repeats the entries of Lost about old fence plugins and Heartbeat scripts. Their resources stay in the document.
 	Programs []string
 }
 
@@ -22,19 +22,19 @@ type Notes struct {
 // of Pacemaker 1 or 2, to [CurrentSchema], keeping its meaning. A current document is returned as it is. The role names
 // Master and Slave stay, as do unknown elements, which [Validate] reports. The error carries [exit.Config].
 func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
-	given := root
+	original := root
 	if root != nil && root.Get("validate-with") == newerSchema {
 		root = root.With("validate-with", CurrentSchema)
 	}
 	u, from, err := newUpgrader(root)
 	if err != nil {
-		return given, notes, err
+		return original, notes, err
 	}
-	if root != given {
+	if root != original {
 		u.note("the schema is now %s instead of %q", CurrentSchema, newerSchema)
 	}
-	next, first := root, from == schemaAncient || from == schemaNone
-	if first {
+	next, mayBeHeartbeat := root, from == schemaAncient || from == schemaNone
+	if mayBeHeartbeat {
 		next = u.fromHeartbeat(next)
 	}
 	if from != schemaCurrent {
@@ -46,14 +46,14 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	if from != schemaCurrent {
 		next = u.configuration(next, u.normalize)
 	}
-	if first {
+	if mayBeHeartbeat {
 		next = u.fixIDs(u.rootElement(next))
 	}
 	return next, Notes{u.notes, u.lost, u.programs}, nil
 }
 
-// Present prepares a document that was read from a file. It upgrades the formats that only [Upgrade] understands, those of
-// Heartbeat and Pacemaker 3, and returns any other document unchanged.
+// Present converts a document that was read from a file to the current format, if it is from Heartbeat or Pacemaker 3, which only
+// [Upgrade] understands. It returns any other document unchanged.
 func Present(root *Element) (*Element, Notes, error) {
 	if root.name != "cib" || root.Get("validate-with") != newerSchema && !IsHeartbeat(root) {
 		return root, Notes{}, nil
@@ -70,12 +70,12 @@ func Outdated(root *Element) bool {
 	return s == schemaAncient || s == schemaOld || root.Get("validate-with") == newerSchema
 }
 
-// upgrader collects what was done and which ids are taken.
+// upgrader holds the state of one upgrade: the messages for [Notes], and the ids that are in use.
 type upgrader struct {
 	vocabulary
 	notes, lost []string
 	programs    []string
-	root        *Element        // as it was given
+	root        *Element        // the document before the upgrade
 	ids         map[string]bool // see taken
 	tried       map[string]int  // the last number that newID appended to each base
 }
@@ -95,7 +95,7 @@ func newUpgrader(root *Element) (*upgrader, schema, error) {
 	return u, from, nil
 }
 
-// taken returns the ids that are in use. Most documents need no new one, so they are collected when it is first asked for.
+// taken returns the set of ids in use. It is built on first use, because most upgrades need no new id.
 func (u *upgrader) taken() map[string]bool {
 	if u.ids == nil {
 		u.ids = make(map[string]bool)
@@ -108,17 +108,17 @@ func (u *upgrader) taken() map[string]bool {
 	return u.ids
 }
 
-func (u *upgrader) note(format string, args ...any) { add(&u.notes, format, args) }
+func (u *upgrader) note(format string, args ...any) { appendUnique(&u.notes, format, args) }
 
 // lose records a setting that the upgraded document no longer has.
-func (u *upgrader) lose(format string, args ...any) { add(&u.lost, format, args) }
+func (u *upgrader) lose(format string, args ...any) { appendUnique(&u.lost, format, args) }
 
 func (u *upgrader) loseProgram(format string, args ...any) {
 	u.lose(format, args...)
-	add(&u.programs, format, args)
+	appendUnique(&u.programs, format, args)
 }
 
-func add(to *[]string, format string, args []any) {
+func appendUnique(to *[]string, format string, args []any) {
 	if n := fmt.Sprintf(format, args...); !slices.Contains(*to, n) {
 		*to = append(*to, n)
 	}

@@ -45,10 +45,9 @@ func Errors(problems []Problem) []Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.Severity != Error })
 }
 
-// Validate lists every problem of a document: first those of single elements,
-// then references that lead nowhere, then constraints and options that make no
-// sense, each in document order. A document without errors (warnings do not count) may become the
-// cluster's. With validate-with="none" nothing is an error. The status is not checked.
+// Validate lists every problem of a document: first those of single elements, then broken references, then inconsistent
+// constraints and options. Only errors make a document invalid, and with validate-with="none" there are only warnings. The status
+// section is not checked.
 func Validate(root *Element) []Problem {
 	v := validator{vocabulary: vocabulary{}, root: root, schema: schemaOf(root)}
 	switch v.schema {
@@ -78,9 +77,9 @@ type schema int
 
 const (
 	schemaUnknown schema = iota
-	schemaNone           // "none": everything goes
-	schemaAncient        // 0.6 and transitional: another vocabulary
-	schemaOld            // 1.x and 2.x: ours, with things since removed
+	schemaNone           // "none": problems are only warnings
+	schemaAncient        // 0.6 and transitional: different tags and attributes
+	schemaOld            // 1.x and 2.x: like the current one, plus features since removed
 	schemaCurrent        // 3.x
 )
 
@@ -88,22 +87,22 @@ func schemaOf(root *Element) schema {
 	name, ok := root.Lookup("validate-with")
 	version, isPacemaker := strings.CutPrefix(name, "pacemaker-")
 	major, minor, _ := strings.Cut(version, ".")
-	x, errX := strconv.Atoi(major)
-	y, errY := strconv.Atoi(minor)
+	majorNum, majorErr := strconv.Atoi(major)
+	minorNum, minorErr := strconv.Atoi(minor)
 	switch {
 	case !ok:
-		return schemaCurrent // element will say that it is missing
+		return schemaCurrent // validator.element reports the missing attribute
 	case name == "none":
 		return schemaNone
 	case strings.HasPrefix(name, "transitional"):
 		return schemaAncient
-	case !isPacemaker || errX != nil && version != "next" || errY != nil && version != "next":
+	case !isPacemaker || version != "next" && (majorErr != nil || minorErr != nil):
 		return schemaUnknown
-	case version == "next" || x == 3 && y <= 10:
+	case version == "next" || majorNum == 3 && minorNum <= 10:
 		return schemaCurrent
-	case x == 1 || x == 2:
+	case majorNum == 1 || majorNum == 2:
 		return schemaOld
-	case x == 0:
+	case majorNum == 0:
 		return schemaAncient
 	}
 	return schemaUnknown
@@ -113,7 +112,7 @@ type validator struct {
 	vocabulary
 	root     *Element
 	schema   schema
-	under    Path // where the paths given to add begin
+	under    Path // the element that the paths passed to add are relative to
 	problems []Problem
 }
 
@@ -123,7 +122,7 @@ func (v *validator) add(severity Severity, at Path, format string, args ...any) 
 	v.problems = append(v.problems, Problem{severity, at.IDPath(v.root), at.In(v.root).Line(), fmt.Sprintf(format, args...)})
 }
 
-// element checks tags and attributes from here down. The status is free.
+// element checks the tags and attributes of e and its descendants against the schema (vocabulary.go), except in <status>.
 func (v *validator) element(at Path, e *Element) {
 	rule := v.ruleOf(e.name)
 	v.attributes(at, e, rule)

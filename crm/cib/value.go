@@ -10,9 +10,8 @@ import (
 	"systole/crm/score"
 )
 
-// valueKinds says for each kind of attribute value what is wrong with a text,
-// "" when nothing is. Kinds that refer to other elements are checked with the
-// whole document at hand (reference.go); here they take any text.
+// valueKinds has the validator of each kind of attribute value. A validator returns advice for the user if the text is invalid,
+// and "" if it is valid. References to other elements accept any text here; reference.go checks them.
 var valueKinds = map[string]func(text string) string{
 	"id": func(text string) string {
 		if !IsName(text) || strings.Contains(text, ":") {
@@ -22,7 +21,7 @@ var valueKinds = map[string]func(text string) string{
 	},
 	"ref": anyText, "resource": anyText, "aclrole": anyText,
 	"bool": oneOf("true", "false", "1", "0"),
-	"truth": func(text string) string {
+	"truth": func(text string) string { // unlike "bool", also yes, off and so on
 		if _, ok := ParseBool(text); !ok {
 			return "use true or false"
 		}
@@ -37,7 +36,9 @@ var valueKinds = map[string]func(text string) string{
 	"count":    wholeNumber(0, 1<<53),
 	"positive": wholeNumber(1, 1<<31),
 	"score": func(text string) string {
-		if n, err := score.Parse(text); err != nil || n.IsInfinite() && strings.ContainsAny(text, "infty") {
+		n, err := score.Parse(text)
+		lowerCaseInfinity := n.IsInfinite() && strings.ContainsAny(text, "infty") // the schema requires upper case
+		if err != nil || lowerCaseInfinity {
 			return "use an integer, INFINITY or -INFINITY"
 		}
 		return ""
@@ -55,7 +56,7 @@ var valueKinds = map[string]func(text string) string{
 // roles are the current names and the ones before Pacemaker 2.1.
 var roles = []string{"Stopped", "Started", "Promoted", "Unpromoted", "Master", "Slave"}
 
-// anyRole takes a role in any letter case, as the scheduler does.
+// anyRole is a validator that accepts a role in any letter case, as the scheduler does.
 func anyRole(text string) string {
 	if slices.ContainsFunc(roles, func(r string) bool { return strings.EqualFold(r, text) }) {
 		return ""
@@ -83,8 +84,7 @@ func oneOf(words ...string) func(string) string {
 	}
 }
 
-// ParseBool reads a truth value as the CIB writes it, in any letter case: true,
-// on, yes, y, 1 and false, off, no, n, 0 (crm_is_true's words).
+// ParseBool parses a boolean of the CIB, ignoring case: true, on, yes, y, 1, or false, off, no, n, 0.
 func ParseBool(text string) (value, ok bool) {
 	switch strings.ToLower(text) {
 	case "true", "on", "yes", "y", "1":

@@ -2,12 +2,10 @@ package cib
 
 import "strings"
 
-// vocabularyText is what a configuration may be made of, one element on a line:
-// its tag, its attributes, and the tags it may hold. An attribute with ! must
-// be there; after = stands what its value must be: one of the words joined by
-// "/", or a kind that [valueKinds] knows. ~ marks what only schemas before
-// 3.0 have. Rules that look further than one element are in semantics.go. Source:
-// Pacemaker Explained, and cibadmin 2.1.5 as an oracle for what it takes and refuses.
+// vocabularyText is the schema of the configuration. Each line has the form "TAG | ATTRIBUTES | CHILD TAGS". "name!" is a
+// required attribute. "name=a/b" lists its allowed values, and "name=kind" names a validator in [valueKinds]. "~" marks what only
+// schemas before 3.0 allow. Checks that involve several attributes or elements are in semantics.go. Sources: Pacemaker Explained,
+// and what cibadmin 2.1.5 accepts and refuses.
 const vocabularyText = `
 cib              | validate-with! admin_epoch!=count epoch!=count num_updates!=count crm_feature_set remote-tls-port=count remote-clear-port=count have-quorum=bool dc-uuid cib-last-written no-quorum-panic=bool update-origin update-client update-user execution-date generated num_peers ccm_transition cib_feature_revision ignore_dtd | configuration status
 configuration    | | crm_config nodes resources constraints rsc_defaults op_defaults fencing-topology acls tags alerts
@@ -83,14 +81,14 @@ attribute        | id!=id name! |
 type elementRule struct {
 	attrs    map[string]attrRule
 	required []string
-	children map[string]bool // the value: only before 3.0
+	children map[string]bool // the allowed child tags; true if only schemas before 3.0 allow it
 }
 
 type attrRule struct {
 	kind  string                   // of its value; "" for any text
 	words []string                 // the values allowed, if it is an enumeration
 	check func(text string) string // what is wrong with a value, nil for any text
-	old   bool                     // only before 3.0
+	old   bool                     // only schemas before 3.0 allow the attribute
 }
 
 // vocabulary caches the rules by tag. Each is parsed on first use, since most documents use few tags.
@@ -104,7 +102,8 @@ func (v vocabulary) ruleOf(tag string) *elementRule {
 		if !found {
 			_, line, found = strings.Cut(vocabularyText, "\n~"+tag+" ")
 		}
-		if r = new(elementRule); found {
+		r = new(elementRule)
+		if found {
 			r = readRule(line)
 		}
 		v[tag] = r

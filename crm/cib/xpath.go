@@ -15,10 +15,8 @@ type XPath struct{ expr *xpath.Expr }
 // MaxXPath bounds the length of an expression, in bytes: it comes from clients.
 const MaxXPath = 64 << 10
 
-// MaxXPathSteps bounds the work of one evaluation, counted in moves through the
-// tree: an expression comes from a client and is evaluated on every node. Four
-// million moves take a second or two; //tag[@id='x'] takes four for each element
-// of the document, //*[@id='x'] ten.
+// MaxXPathSteps bounds the work of one evaluation, because a client's expression is evaluated on every node. It counts moves
+// through the tree. Four million take a second or two; //tag[@id='x'] takes four per element of the document, //*[@id='x'] ten.
 const MaxXPathSteps = 4_000_000
 
 // CompileXPath reads an expression; the error carries [exit.DataErr].
@@ -51,7 +49,8 @@ func (x *XPath) find(root *Element, maxSteps int) (found []Path, err error) {
 			found, err = nil, exit.Errorf(exit.DataErr, "XPath %q: %v", clip([]byte(x.expr.String())), r)
 		}
 	}()
-	switch v := x.expr.Evaluate(&navigator{stack: []place{{e: document(root)}}, attr: noAttr, left: &maxSteps}).(type) {
+	start := &navigator{stack: []ancestor{{e: document(root)}}, attr: noAttr, movesLeft: &maxSteps}
+	switch v := x.expr.Evaluate(start).(type) {
 	case *xpath.NodeIterator:
 		for v.MoveNext() {
 			found = append(found, v.Current().(*navigator).path())
@@ -63,7 +62,7 @@ func (x *XPath) find(root *Element, maxSteps int) (found []Path, err error) {
 	return slices.CompactFunc(found, func(a, b Path) bool { return slices.Equal(a, b) }), nil
 }
 
-// Select is [CompileXPath] and [XPath.Find], giving the elements.
+// Select compiles an expression, and returns the elements that [XPath.Find] selects with it.
 func Select(root *Element, expr string) ([]*Element, error) {
 	paths, err := findAll(root, expr)
 	if err != nil {
@@ -79,30 +78,31 @@ func Select(root *Element, expr string) ([]*Element, error) {
 // document returns the node above the root element, "/".
 func document(root *Element) *Element { return New("").WithChildren(root) }
 
-// navigator is the library's cursor over our tree. Elements know no parents, so
-// it keeps the way down. Text is a virtual first child of its element.
+// navigator implements xpath.NodeNavigator, the XPath library's cursor, for a tree of Elements. Elements have no parent pointers,
+// so it keeps a stack of the ancestors. An element's text is presented as its first child.
 type navigator struct {
-	stack  []place // from the document down; never empty
-	attr   int     // index of the attribute it is on, or noAttr
-	onText bool    // on the text of the innermost element
-	left   *int    // moves that this cursor and its copies may still make
+	stack     []ancestor // from the document down; never empty
+	attr      int        // index of the attribute it is on, or noAttr
+	onText    bool       // on the text of the innermost element
+	movesLeft *int       // moves that this cursor and its copies may still make
 }
 
-type place struct {
+type ancestor struct {
 	e *Element
 	i int // position among the parent's children
 }
 
 const noAttr = -1
 
-// step counts one move, and ends an evaluation that makes too many; find recovers.
+// step counts one move. It aborts an evaluation that makes too many with a panic, which XPath.find turns into an error.
 func (n *navigator) step() {
-	if *n.left--; *n.left < 0 {
+	*n.movesLeft--
+	if *n.movesLeft < 0 {
 		panic("the expression is too expensive to evaluate: make it more specific")
 	}
 }
 
-func (n *navigator) here() *Element { return n.stack[len(n.stack)-1].e }
+func (n *navigator) current() *Element { return n.stack[len(n.stack)-1].e }
 
 // path leads from the root element to where the cursor is.
 func (n *navigator) path() Path {
@@ -110,10 +110,10 @@ func (n *navigator) path() Path {
 		return Path{}
 	}
 	p := make(Path, 0, len(n.stack))
-	for _, s := range n.stack[2:] {
+	for _, s := range n.stack[2:] { // skip the document and the root element
 		p = append(p, s.i)
 	}
-	if n.here().name == commentName {
+	if n.current().name == commentName {
 		p = p[:max(0, len(p)-1)]
 	}
 	return p
@@ -127,7 +127,7 @@ func (n *navigator) NodeType() xpath.NodeType {
 		return xpath.TextNode
 	case len(n.stack) == 1:
 		return xpath.RootNode
-	case n.here().name == commentName:
+	case n.current().name == commentName:
 		return xpath.CommentNode
 	}
 	return xpath.ElementNode
@@ -136,9 +136,9 @@ func (n *navigator) NodeType() xpath.NodeType {
 func (n *navigator) LocalName() string {
 	switch n.NodeType() {
 	case xpath.AttributeNode:
-		return n.here().attrs[n.attr]
+		return n.current().attrs[n.attr]
 	case xpath.ElementNode:
-		return n.here().name
+		return n.current().name
 	}
 	return ""
 }
@@ -148,12 +148,12 @@ func (n *navigator) Prefix() string { return "" }
 func (n *navigator) Value() string {
 	switch {
 	case n.attr != noAttr:
-		return n.here().values[n.attr]
-	case n.onText || n.here().name == commentName:
-		return n.here().Text()
+		return n.current().values[n.attr]
+	case n.onText || n.current().name == commentName:
+		return n.current().Text()
 	}
 	var b strings.Builder
-	for e := range All(n.here()) {
+	for e := range All(n.current()) {
 		n.step()
 		if e.name != commentName {
 			b.WriteString(e.Text())
@@ -191,7 +191,7 @@ func (n *navigator) MoveToParent() bool {
 
 func (n *navigator) MoveToNextAttribute() bool {
 	n.step()
-	if n.onText || n.attr+1 >= len(n.here().attrs) {
+	if n.onText || n.attr+1 >= len(n.current().attrs) {
 		return false
 	}
 	n.attr++
@@ -200,10 +200,10 @@ func (n *navigator) MoveToNextAttribute() bool {
 
 func (n *navigator) MoveToChild() bool {
 	n.step()
-	if n.attr != noAttr || n.onText || n.here().name == commentName {
+	if n.attr != noAttr || n.onText || n.current().name == commentName {
 		return false
 	}
-	if n.here().Text() != "" {
+	if n.current().Text() != "" {
 		n.onText = true
 		return true
 	}
@@ -211,12 +211,12 @@ func (n *navigator) MoveToChild() bool {
 }
 
 func (n *navigator) toChild(i int) bool {
-	e := n.here()
+	e := n.current()
 	if i < 0 || i >= len(e.children) {
 		return false
 	}
 	n.onText = false
-	n.stack = append(n.stack, place{e.children[i], i})
+	n.stack = append(n.stack, ancestor{e.children[i], i})
 	return true
 }
 
@@ -233,7 +233,7 @@ func (n *navigator) toSibling(i int) bool {
 	case i < 0 || i >= len(parent.children):
 		return false
 	}
-	n.stack[len(n.stack)-1] = place{parent.children[i], i}
+	n.stack[len(n.stack)-1] = ancestor{parent.children[i], i}
 	return true
 }
 

@@ -19,7 +19,7 @@ type shortcut struct {
 	word string // before the first colon
 	// xpath has %1 and %2 for the parts after colons.
 	xpath string
-	parts int
+	parts int // how many such parts the shortcut takes
 }
 
 // shortcuts are those of crmsh, and secrets. The printer tries them in this order, so those with more parts come first.
@@ -69,7 +69,7 @@ func (b *builder) role(s *scan) (*cib.Element, error) {
 	return e, nil
 }
 
-// selectors are the attributes by which a permission selects, in the order in which those of one rule are kept.
+// selectors are the XML attributes by which a permission selects elements. A rule's permissions are stored in this order.
 var selectors = []string{"xpath", "reference", "object-type"}
 
 // permissions reads what follows read, write or deny. A permission has one selector, so a rule with several
@@ -106,7 +106,7 @@ func permissions(right word, s *scan) (all []*cib.Element, _ error) {
 	return all, nil
 }
 
-// aclPrefixes are the attributes of a permission, by the word before the colon.
+// aclPrefixes maps the prefix of a word such as ref:ID to the XML attribute of the permission that it sets.
 var aclPrefixes = map[string]string{"xpath": "xpath", "tag": "object-type", "type": "object-type", "ref": "reference", "attribute": "attribute", "attr": "attribute"}
 
 // aclSpec reads one word of a rule as an attribute of a permission.
@@ -152,13 +152,11 @@ func printRole(p *printer, e *cib.Element) []string {
 // printXPath writes an XPath, as a shortcut if there is one.
 func printXPath(x string) string {
 	for _, sc := range shortcuts {
-		pattern := regexp.QuoteMeta(sc.xpath)
-		if first := strings.Index(pattern, "%1"); first >= 0 {
-			pattern = pattern[:first] + "([^':]+)" + pattern[first+2:]
-		}
-		pattern = strings.ReplaceAll(strings.ReplaceAll(pattern, "%2", "([^':]+)"), "%1", "([^':]+)")
+		// Turn the shortcut into a regular expression with a group for each placeholder.
+		pattern := strings.NewReplacer("%1", "([^':]+)", "%2", "([^':]+)").Replace(regexp.QuoteMeta(sc.xpath))
 		m := regexp.MustCompile("^" + pattern + "$").FindStringSubmatch(x)
-		if m == nil || len(m) == 3 && sc.parts == 1 && m[1] != m[2] {
+		repeatDiffers := len(m) == 3 && sc.parts == 1 && m[1] != m[2] // "location" uses %1 twice
+		if m == nil || repeatDiffers {
 			continue
 		}
 		return strings.Join(append([]string{sc.word}, m[1:1+sc.parts]...), ":")

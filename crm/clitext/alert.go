@@ -42,11 +42,11 @@ func (b *builder) alert(s *scan) (*cib.Element, error) {
 	return e, nil
 }
 
-// Problems is the name of the attribute that "select problems" chooses in the CIB. The schema has no element for problems, and
-// earlier releases, crmsh and pcs must still accept the alert.
+// Problems is the pseudo-attribute by which the CIB stores "select problems" in an alert. The schema has no element for that
+// event type, and earlier releases, crmsh and pcs must still accept the alert.
 const Problems = "#problems"
 
-// selectEvents reads what follows select.
+// selectEvents reads the event types after "select", as in `select nodes attributes { a b }`. id is the alert's id.
 func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 	e := cib.New("select")
 	var problems *cib.Element
@@ -56,18 +56,20 @@ func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 			problems = cib.New("attribute", "name", Problems, "id", b.freshNumber(id+"-", 0))
 			continue
 		}
-		k := cib.New("select_" + kind)
+		selector := cib.New("select_" + kind)
 		if kind == "attributes" && s.accept("{") {
 			for s.more() && !s.is("}") {
-				k = k.Append(cib.New("attribute", "name", s.next().text, "id", b.freshNumber(id+"-", 0)))
+				selector = selector.Append(cib.New("attribute", "name", s.next().text, "id", b.freshNumber(id+"-", 0)))
 			}
 			if !s.accept("}") {
 				return nil, errorAt(s.peek(), "the list of attributes is not closed; add }")
 			}
 		}
-		e = e.Append(k)
+		e = e.Append(selector)
 	}
-	switch at := e.IndexFunc(func(k *cib.Element) bool { return k.Name() == "select_attributes" }); {
+	// "problems" is stored in the list of attributes. An empty list means all attributes, which adding a name would undo.
+	at := e.IndexFunc(func(c *cib.Element) bool { return c.Name() == "select_attributes" })
+	switch {
 	case problems == nil:
 	case at < 0:
 		e = e.Append(cib.New("select_attributes").Append(problems))
@@ -107,7 +109,7 @@ func (b *builder) recipient(s *scan, id string) (*cib.Element, error) {
 // printAlert writes an alert. A recipient gets braces if a set of attributes of the alert follows; without them the set
 // would be read as the recipient's.
 func printAlert(p *printer, e *cib.Element) []string {
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	parts := append([]string{p.keyword + " " + e.ID() + " " + quote(e.Get("path"))}, printDescription(e)...)
 	for i, c := range e.Children() {
 		switch c.Name() {
@@ -127,16 +129,17 @@ func printAlert(p *printer, e *cib.Element) []string {
 
 func printSelect(e *cib.Element) string {
 	words := []string{"select"}
-	for i, k := range e.Children() {
-		if a := k.Children(); i == len(e.Children())-1 && len(a) == 1 && a[0].Get("name") == Problems {
+	for i, selector := range e.Children() {
+		onlyProblems := len(selector.Children()) == 1 && selector.Children()[0].Get("name") == Problems
+		if onlyProblems && i == len(e.Children())-1 {
 			return strings.Join(append(words, "problems"), " ")
 		}
-		words = append(words, strings.TrimPrefix(k.Name(), "select_"))
-		if k.Child("attribute") == nil {
+		words = append(words, strings.TrimPrefix(selector.Name(), "select_"))
+		if selector.Child("attribute") == nil {
 			continue
 		}
 		words = append(words, "{")
-		for a := range k.Each("attribute") {
+		for a := range selector.Each("attribute") {
 			words = append(words, printName(a.Get("name")))
 		}
 		words = append(words, "}")
@@ -150,7 +153,7 @@ func printRecipient(p *printer, e *cib.Element, braces bool) string {
 		words = append(words, "{")
 	}
 	words = append(append(words, quote(e.Get("value"))), printDescription(e)...)
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	for _, c := range e.Children() {
 		switch c.Name() {
 		case "instance_attributes":

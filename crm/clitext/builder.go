@@ -8,31 +8,31 @@ import (
 	"systole/crm/cib"
 )
 
-// This file has the table of all statements that define an object (kinds), with the functions that read and print each.
-// Draft reads statements with it, and printer prints them.
+// This file has the table (kinds) of all statements that define an object, such as a primitive or a constraint, with the
+// functions that parse and print each. It also has the parsing helpers that these statements share.
 
-// builder makes the element of one object from a statement.
+// builder parses one statement into the XML element of its object. Its namer generates the ids that the text leaves out.
 type builder struct {
 	*namer
 	draft *Draft
 	old   *cib.Element // the object it replaces, nil for a new one
 }
 
-// objects are the statements that define an object, by keyword.
+// objects maps each keyword, including synonyms, to its entry in kinds.
 var objects map[string]kind
 
 // kind describes one kind of object: how it is read and printed, and where it is in the CIB.
 type kind struct {
 	keyword string
-	tag     string // of its element
-	section string // the child of configuration it is in
+	tag     string // the XML tag of the object
+	section string // the CIB section that holds it; "" if the object is a section itself
 	// read makes the element from the words after the keyword.
 	read func(b *builder, s *scan) (*cib.Element, error)
 	// print returns the parts of the statement. Each is printed on a line of its own.
 	print func(p *printer, e *cib.Element) []string
 }
 
-// kinds in the order show prints them (that of crmsh).
+// kinds lists the kinds of object, in the order in which "configure show" prints them, as in crmsh.
 var kinds []kind
 
 // synonyms are other spellings of keywords.
@@ -103,8 +103,11 @@ func (b *builder) ident(s *scan, what string) (string, error) {
 // validID accepts what XML accepts as an id, without colons. An id may also begin with a digit, because the ids of
 // nodes are numbers and Pacemaker accepts that.
 func validID(id string) bool {
-	return id != "" && !strings.ContainsFunc(id, func(r rune) bool { return needsQuote(r) && r < 0x80 && r != '#' }) && id[0] != '-' && id[0] != '.'
+	return id != "" && !strings.ContainsFunc(id, invalidInID) && id[0] != '-' && id[0] != '.'
 }
+
+// invalidInID reports whether an id may not contain r. Like crmsh, it allows # and all non-ASCII characters.
+func invalidInID(r rune) bool { return needsQuote(r) && r != '#' && r < 0x80 }
 
 // description reads description=… if it comes next.
 func description(s *scan, e *cib.Element) *cib.Element {
@@ -115,7 +118,8 @@ func description(s *scan, e *cib.Element) *cib.Element {
 	return e
 }
 
-// reference returns the id that $id-ref refers to. It may be written as the id of a set, or of the object that has the set.
+// reference resolves the value of $id-ref to the id of an element with this tag. The user may also name the object that contains
+// the element: "params $id-ref=web" refers to the first parameter set of web. An unknown id is returned as it is.
 func (b *builder) reference(tag, id string) string {
 	e := b.draft.tree.part(id)
 	if e == nil || e.Name() == tag {
@@ -129,11 +133,11 @@ func (b *builder) reference(tag, id string) string {
 	return id
 }
 
-// sections reads attribute sets until the end; keywords are those allowed.
+// sections reads attribute sets, such as "meta a=1", until the end of the statement. Each must begin with one of the keywords.
 func (b *builder) sections(s *scan, e *cib.Element, keywords ...string) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
-		if w.quoted || !slices.Contains(keywords, w.text) {
+		if !fits(w, keywords...) {
 			return nil, errorAt(w, "not expected here; use one of %s", strings.Join(keywords, ", "))
 		}
 		set, err := b.nvset(s, setTags[w.text], e.ID(), keywords...)

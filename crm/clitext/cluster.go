@@ -46,7 +46,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	keywords := []string{"attributes", "utilization"}
 	for s.more() {
 		w := s.next()
-		if w.quoted || !slices.Contains(keywords, w.text) {
+		if !fits(w, keywords...) {
 			return nil, errorAt(w, "not expected here; put the keyword \"attributes\" or \"utilization\" before the values")
 		}
 		set, err := b.nvset(s, setTags[w.text], uname, keywords...)
@@ -79,7 +79,7 @@ func printNode(p *printer, e *cib.Element) []string {
 	return parts
 }
 
-// optionSets has the usual ids of the sets of options, by statement.
+// optionSets has the default id of the option set that each statement changes.
 var optionSets = map[string]string{"property": "cib-bootstrap-options", "rsc_defaults": "rsc-options", "op_defaults": "op-options"}
 
 func (b *builder) property(s *scan) (*cib.Element, error) {
@@ -94,9 +94,9 @@ func (b *builder) opDefaults(s *scan) (*cib.Element, error) {
 	return b.options(s, "meta_attributes", "op_defaults")
 }
 
-// optionsID returns the id of the set of options that a statement changes. If the statement has a rule and no id, that is the
-// set with this rule and score, or a new one: the rule must not apply to all options of the usual set. A statement without a rule
-// never changes a set with a rule. The usual id may belong to another kind of object; then, too, another set is used.
+// optionsID returns the id of the option set that a property, rsc_defaults or op_defaults statement changes: the id that the
+// statement gives, or else usually the default id from optionSets. But a rule governs a whole set, so a statement with a rule
+// goes to the set with the same rule and score, and one without a rule to a set without one. If none exists, the id is new.
 func (d *Draft) optionsID(s *scan, keyword string) string {
 	if _, value, ok := s.idOption(); ok {
 		return value
@@ -106,30 +106,32 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 			return text
 		}
 	}
-	after := &scan{words: s.words, pos: s.pos}
-	after.label() // the score
-	usual := optionSets[keyword]
-	if after.is("rule") {
+	lookahead := &scan{words: s.words, pos: s.pos}
+	lookahead.label() // skip the score, if any
+	defaultID := optionSets[keyword]
+	if lookahead.is("rule") {
 		b := &builder{namer: newNamer(idPool{}, nil), draft: d}
-		if e, err := b.nvsetBody(&scan{words: s.words, pos: s.pos}, cib.New("set", "id", usual)); err == nil {
+		if e, err := b.nvsetBody(&scan{words: s.words, pos: s.pos}, cib.New("set", "id", defaultID)); err == nil {
 			for _, set := range d.section(objects[keyword].section) {
 				if set.Get("score") == e.Get("score") && sameRules(set, e) {
 					return set.ID()
 				}
 			}
 		}
-		return newNamer(d.ids, nil).fresh(usual + "-rule")
+		return newNamer(d.ids, nil).fresh(defaultID + "-rule")
 	}
 	k := objects[keyword]
-	if o, exists := d.find(usual); d.ids[usual] == 0 || exists && o.kind.keyword == keyword && o.elem.Child("rule") == nil {
-		return usual
+	o, exists := d.find(defaultID)
+	isPlainSet := exists && o.kind.keyword == keyword && o.elem.Child("rule") == nil
+	if d.ids[defaultID] == 0 || isPlainSet {
+		return defaultID
 	}
 	for _, set := range d.section(k.section) {
 		if set.Child("rule") == nil && set.Name() == k.tag {
 			return set.ID()
 		}
 	}
-	return newNamer(d.ids, nil).fresh(usual + "-always")
+	return newNamer(d.ids, nil).fresh(defaultID + "-always")
 }
 
 // options reads a set of properties or defaults. Options that exist already and are not in the statement stay.
@@ -142,10 +144,11 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	if first := optionSets["property"]; keyword == "property" && id != first && e.Child("rule") != nil {
+	// Warn of options whose rule cannot take effect, because the default set overrides all other sets.
+	if bootstrapID := optionSets["property"]; keyword == "property" && id != bootstrapID && e.Child("rule") != nil {
 		for nv := range e.Each("nvpair") {
-			if o, ok := b.draft.find(first); ok && hasValue(o.elem, nv.Get("name")) {
-				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; this rule has no effect until you remove %[1]s from %[2]s", nv.Get("name"), first))
+			if o, ok := b.draft.find(bootstrapID); ok && hasValue(o.elem, nv.Get("name")) {
+				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; this rule has no effect until you remove %[1]s from %[2]s", nv.Get("name"), bootstrapID))
 			}
 		}
 	}
@@ -181,7 +184,8 @@ func mergeSet(old, e *cib.Element) *cib.Element {
 		old = old.With("score", v)
 	}
 	children := slices.Clone(old.Children())
-	if rules := slices.Collect(e.Each("rule")); rules != nil && !slices.EqualFunc(rules, slices.Collect(old.Each("rule")), Equivalent) {
+	rules := slices.Collect(e.Each("rule"))
+	if rules != nil && !slices.EqualFunc(rules, slices.Collect(old.Each("rule")), Equivalent) {
 		children = afterComments(slices.DeleteFunc(children, func(c *cib.Element) bool { return c.Name() == "rule" }), rules)
 	}
 	for c := range e.Each("nvpair") {
@@ -200,7 +204,7 @@ func mergeSet(old, e *cib.Element) *cib.Element {
 	return old.WithChildren(children...)
 }
 
-// addedTo returns a node with the type and the attributes of e added.
+// addedTo merges the node e, parsed from a statement, into the existing node, and returns the result. at is for errors.
 func addedTo(node, e *cib.Element, at word) (*cib.Element, error) {
 	for _, a := range e.Attrs() {
 		node = node.With(a.Name, a.Value)
@@ -223,7 +227,7 @@ func addedTo(node, e *cib.Element, at word) (*cib.Element, error) {
 }
 
 func printProperty(p *printer, e *cib.Element) []string {
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	return append([]string{p.keyword + " " + e.ID() + ":"}, printSetBody(p, e)...)
 }
 
@@ -267,7 +271,7 @@ func printTag(p *printer, e *cib.Element) []string {
 // the levels are written for every node there is.
 func (b *builder) topology(s *scan) (*cib.Element, error) {
 	e := cib.New("fencing-topology")
-	var targets [][]string // attribute pairs; nil before the first
+	var targets [][]string // for each current target, the XML attributes that name it; nil before the first
 	index := 0
 	for s.more() {
 		w := s.next()
@@ -297,7 +301,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 		return nil, errorAt(s.peek(), "no fencing device given; specify at least one")
 	}
 	levels := slices.Clone(e.Children())
-	if len(targets) > 1 { // written level by level, kept node by node
+	if len(targets) > 1 { // the levels were created by index; the CIB keeps them grouped by node
 		slices.SortStableFunc(levels, func(x, y *cib.Element) int {
 			at := func(l *cib.Element) int {
 				return slices.IndexFunc(targets, func(t []string) bool { return t[1] == l.Get("target") })
@@ -311,7 +315,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 	return e.WithChildren(levels...), nil
 }
 
-// topologyTarget reads the target of fencing levels; nil if the word is a device.
+// topologyTarget parses the target of fencing levels into XML attribute names and values. It returns nil if the word is a device.
 func topologyTarget(w word) []string {
 	if attr, ok := strings.CutPrefix(w.text, "attr:"); ok {
 		if name, value, ok := strings.Cut(attr, "="); ok {
@@ -350,13 +354,13 @@ func printTopology(p *printer, e *cib.Element) []string {
 			nodes = append(nodes, n.Get("uname")+":")
 		}
 	}
-	same := len(groups) == len(nodes) && len(groups) > 0
+	sameForAllNodes := len(groups) == len(nodes) && len(groups) > 0 // if so, the targets can be left out
 	parts := []string{p.keyword}
 	for i, g := range groups {
-		same = same && g.target == nodes[i] && g.devices == groups[0].devices
+		sameForAllNodes = sameForAllNodes && g.target == nodes[i] && g.devices == groups[0].devices
 		parts = append(parts, g.target+" "+g.devices)
 	}
-	if same {
+	if sameForAllNodes {
 		return []string{p.keyword + " " + groups[0].devices}
 	}
 	return parts

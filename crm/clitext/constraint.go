@@ -90,7 +90,7 @@ func (b *builder) locationSubject(s *scan, e *cib.Element) (*cib.Element, error)
 }
 
 func printLocation(p *printer, e *cib.Element) []string {
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	words := []string{p.keyword, e.ID()}
 	switch {
 	case e.Get("rsc-pattern") != "":
@@ -98,7 +98,7 @@ func printLocation(p *printer, e *cib.Element) []string {
 	case e.Get("rsc") != "":
 		words = append(words, e.Get("rsc"))
 	default:
-		words = append(words, "{", printRefs(e, "role", -1), "}")
+		words = append(words, "{", printRefs(e, "role", -1), "}") // -1: in braces, there is no simple form
 	}
 	words = append(words, printOptions(e, "resource-discovery", "role")...)
 	if node, ok := e.Lookup("node"); ok {
@@ -146,6 +146,7 @@ func (b *builder) colocation(s *scan) (*cib.Element, error) {
 	return options(s, e, "node-attribute")
 }
 
+// withRef stores a resource and its role or action in the given attributes of a constraint.
 func withRef(e *cib.Element, idAttr, roleAttr string, r ref) *cib.Element {
 	e = e.With(idAttr, r.id)
 	if r.role != "" {

@@ -56,7 +56,7 @@ func (b *builder) container(s *scan, tag string, mayHold ...string) (*cib.Elemen
 	return e.Append(members...), nil
 }
 
-// member finds a resource for a container and checks that it may be moved there.
+// member finds the resource that w names, and checks that it may be moved into the container. mayHold lists the allowed tags.
 func (b *builder) member(w word, container string, mayHold []string) (*cib.Element, error) {
 	id := w.text
 	if name, _, ok := w.pair(); ok {
@@ -81,11 +81,9 @@ type missingError struct{ SyntaxError }
 // printContainer writes a group, clone or ms.
 func printContainer(p *printer, e *cib.Element) []string {
 	words := []string{p.keyword, e.ID()}
-	p.take(e.ID())
-	for _, c := range e.Children() {
-		if cib.IsResource(c.Name()) {
-			words = append(words, c.ID())
-		}
+	p.markUsed(e.ID())
+	for _, m := range membersOf(e) {
+		words = append(words, m.ID())
 	}
 	parts := append([]string{strings.Join(words, " ")}, printDescription(e)...)
 	return append(parts, printSets(p, e)...)
@@ -117,20 +115,20 @@ func (b *builder) bundle(s *scan) (*cib.Element, error) {
 		return nil, err
 	}
 	e := description(s, cib.New("bundle", "id", id))
-	engine := false
+	hasEngine := false
 	for s.more() {
 		w := s.next()
 		var part *cib.Element
 		switch {
 		case fits(w, bundleEngines...):
-			part, err = b.plain(s, w.text)
-			engine = true
+			part, err = b.attributeWords(s, w.text)
+			hasEngine = true
 		case fits(w, "network"):
-			part, err = b.mapped(s, id, "network", "port-mapping")
+			part, err = b.withMappings(s, id, "network", "port-mapping")
 		case fits(w, "storage"):
-			part, err = b.mapped(s, id, "storage", "storage-mapping")
+			part, err = b.withMappings(s, id, "storage", "storage-mapping")
 		case fits(w, "primitive"):
-			part, err = b.bundled(s, id)
+			part, err = b.bundlePrimitive(s, id)
 		case fits(w, "meta"):
 			part, err = b.nvset(s, "meta_attributes", id, bundleWords...)
 		default:
@@ -141,7 +139,7 @@ func (b *builder) bundle(s *scan) (*cib.Element, error) {
 		}
 		e = e.Append(part)
 	}
-	if !engine {
+	if !hasEngine {
 		return nil, errorAt(s.peek(), "bundle %s has no container engine; add docker image=… or podman image=…", id)
 	}
 	return e, nil
@@ -150,8 +148,8 @@ func (b *builder) bundle(s *scan) (*cib.Element, error) {
 // fits reports whether a word is one of the keywords, and not quoted.
 func fits(w word, keywords ...string) bool { return !w.quoted && slices.Contains(keywords, w.text) }
 
-// bundled reads the primitive of a bundle.
-func (b *builder) bundled(s *scan, id string) (*cib.Element, error) {
+// bundlePrimitive reads the primitive of a bundle.
+func (b *builder) bundlePrimitive(s *scan, id string) (*cib.Element, error) {
 	w, err := s.need("the primitive in the bundle")
 	if err != nil {
 		return nil, err
@@ -159,8 +157,8 @@ func (b *builder) bundled(s *scan, id string) (*cib.Element, error) {
 	return b.member(w, id, []string{"primitive"})
 }
 
-// plain reads name=value words and makes them attributes of an element.
-func (b *builder) plain(s *scan, tag string) (*cib.Element, error) {
+// attributeWords reads name=value words and makes them attributes of an element.
+func (b *builder) attributeWords(s *scan, tag string) (*cib.Element, error) {
 	e := cib.New(tag)
 	for s.more() && !s.is(bundleWords...) {
 		w := s.next()
@@ -178,14 +176,14 @@ func (b *builder) plain(s *scan, tag string) (*cib.Element, error) {
 	return e, nil
 }
 
-// mapped reads network or storage with its mappings.
-func (b *builder) mapped(s *scan, id, tag, child string) (*cib.Element, error) {
-	e, err := b.plain(s, tag)
+// withMappings reads the network or storage part of a bundle, followed by its port or storage mappings (child).
+func (b *builder) withMappings(s *scan, id, tag, child string) (*cib.Element, error) {
+	e, err := b.attributeWords(s, tag)
 	if err != nil {
 		return nil, err
 	}
 	for s.accept(child) {
-		m, err := b.plain(s, child)
+		m, err := b.attributeWords(s, child)
 		if err != nil {
 			return nil, err
 		}
@@ -199,7 +197,7 @@ func (b *builder) mapped(s *scan, id, tag, child string) (*cib.Element, error) {
 
 func printBundle(p *printer, e *cib.Element) []string {
 	parts := append([]string{p.keyword + " " + e.ID()}, printDescription(e)...)
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	for _, c := range e.Children() {
 		switch c.Name() {
 		case "primitive":

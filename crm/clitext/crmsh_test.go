@@ -135,7 +135,7 @@ func compare(a, b *cib.Element) string {
 // canonical sorts attributes and unlike siblings, for printing.
 func canonical(e *cib.Element) *cib.Element {
 	out := cib.New(e.Name())
-	for _, a := range meaning(e) {
+	for _, a := range significantAttrs(e) {
 		out = out.With(a.Name, a.Value)
 	}
 	for _, c := range byTag(e) {

@@ -15,16 +15,14 @@ import (
 type Draft struct {
 	tree *tree
 	ids  idPool
-	// existedBefore are the resources that were there when the editing began.
+	// existedBefore has the ids of the top-level resources at the start. A new container of these takes their place (see put).
 	existedBefore map[string]bool
 	// Resolve finds class and provider for an agent named by its type alone; nil
 	// means ocf:heartbeat, which is what crmsh prefers too.
 	Resolve func(typ string) (class, provider string)
-	// previous has the objects that were removed, by id. If a statement defines one of them again, it gets the same ids
-	// as before.
+	// previous has removed objects by id. If a statement defines one of them again, its parts get their former ids.
 	previous map[string]*cib.Element
-	// Notes has sentences about what Define, Load and AddToGroup have changed in addition to what they were asked to. The
-	// caller shows them and then empties the list.
+	// Notes tells the user about side effects of the edits, such as a changed constraint. The caller shows and then clears it.
 	Notes []string
 }
 
@@ -53,7 +51,7 @@ func (d *Draft) Clone() *Draft {
 	return &c
 }
 
-// Configuration returns the present configuration.
+// Configuration returns the current configuration.
 func (d *Draft) Configuration() *cib.Element { return d.tree.root.element() }
 
 func (d *Draft) resolve(typ string) (class, provider string) {
@@ -70,7 +68,7 @@ type Mode int
 
 // The modes.
 const (
-	Create Mode = iota // the object must be new, or as the statement has it; options, nodes and the fencing topology may exist, and the new values are added
+	Create Mode = iota // an existing object must equal the statement; options, nodes and fencing levels are merged
 	Update             // the object is created, or replaces the one with the same id
 )
 
@@ -95,8 +93,8 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case "user":
 		return errorAt(s.words[0], "the keyword \"user\" is obsolete ACL syntax; define a role, and assign it with acl_target")
 	}
-	s, more, err := d.moveOldOptions(s, mode)
-	if !more {
+	s, anythingLeft, err := d.moveOldOptions(s, mode)
+	if !anythingLeft {
 		return err
 	}
 	k, ok := objects[s.Keyword()]
@@ -112,7 +110,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 		return err
 	}
 	switch {
-	case mode == Update || old.elem == nil || k.isOptions():
+	case mode == Update || old.elem == nil || k.isOptions(): // nothing to merge here; options were merged by build
 	case k.keyword == "fencing_topology":
 		if e, err = d.addedLevels(k, s, old.elem, e); err != nil {
 			return err
@@ -131,11 +129,11 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	return nil
 }
 
-// replaced returns the object that the statement changes, if it exists.
+// replaced returns the existing object that the statement changes, or the zero object. An object of another kind is an error.
 func (d *Draft) replaced(k kind, s Statement) (object, error) {
 	id := d.subject(k, s)
 	if k.keyword != "node" && k.keyword != "fencing_topology" && d.ids[id] == 0 {
-		return object{}, nil // nothing but a node can have this name
+		return object{}, nil // the id is unused; d.ids does not list nodes and the topology
 	}
 	o, ok := d.find(id)
 	switch {
@@ -177,33 +175,33 @@ func (d *Draft) subject(k kind, s Statement) string {
 	return sc.peek().text
 }
 
-// build makes the object from the statement. If it replaces an object with the same id, also one that was removed before, equal
-// parts keep their ids.
+// build parses the statement into an element. If that replaces an object (old, or one in d.previous), the parts that correspond
+// keep their ids.
 func (d *Draft) build(k kind, s Statement, old *cib.Element) (*cib.Element, error) {
-	n := newNamer(d.ids, idsToReuse(k, s, old))
-	e, err := k.read(&builder{namer: n, draft: d, old: old}, &scan{words: s.words, pos: 1})
+	names := newNamer(d.ids, idsToReuse(k, s, old))
+	e, err := k.read(&builder{namer: names, draft: d, old: old}, &scan{words: s.words, pos: 1})
 	if err != nil {
 		return nil, err
 	}
 	e = commented(e, s.comments)
-	like := old
+	former := old
 	if old == nil {
-		like = d.previous[d.subject(k, s)]
+		former = d.previous[d.subject(k, s)]
 	}
-	if like == nil || like.Name() != e.Name() || old != nil && k.isOptions() { // options were merged already
+	if former == nil || former.Name() != e.Name() || old != nil && k.isOptions() { // options were merged already
 		return e, nil
 	}
-	if g := n.keepIDs(like, e); unique(g) {
-		e = g
+	if withOldIDs := names.keepIDs(former, e); unique(withOldIDs) {
+		e = withOldIDs
 	}
-	if Equivalent(like, e) && !isContainer(e.Name()) {
-		return like, nil
+	if Equivalent(former, e) && !isContainer(e.Name()) {
+		return former, nil
 	}
 	return e, nil
 }
 
-// commented adds comments to an object, after those at its beginning. A set of options keeps its former comments, so those that
-// it has already are not added again.
+// commented adds comments to an object, after those at its beginning. It skips comments that the object has already, as a merged
+// set of options may.
 func commented(e *cib.Element, comments []string) *cib.Element {
 	has := map[string]int{}
 	for c := range e.Each("#comment") {
@@ -212,7 +210,8 @@ func commented(e *cib.Element, comments []string) *cib.Element {
 	var missing []*cib.Element
 	for _, text := range comments {
 		c := cib.New("#comment").WithText(text)
-		if has[commentText(c)]--; has[commentText(c)] < 0 {
+		has[commentText(c)]--
+		if has[commentText(c)] < 0 {
 			missing = append(missing, c)
 		}
 	}
@@ -228,8 +227,8 @@ func afterComments(list, more []*cib.Element) []*cib.Element {
 	return slices.Insert(list, at, more...)
 }
 
-// idsToReuse returns the part of the replaced object whose ids the new object may use again. The members of a container keep
-// their ids. So do the options and rules of a set that the statement does not write again.
+// idsToReuse returns the parts of the replaced object whose ids become free for the new object. That excludes the parts that live
+// on: the members of a container, and those options and rules of a set that the statement does not redefine with their ids.
 func idsToReuse(k kind, s Statement, old *cib.Element) *cib.Element {
 	switch {
 	case old == nil:
@@ -241,7 +240,9 @@ func idsToReuse(k kind, s Statement, old *cib.Element) *cib.Element {
 			written[name] = true
 		}
 		return old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(c *cib.Element) bool {
-			return !(c.Name() == "rule" && written["rule"] || written["$"+c.ID()+":"+c.Get("name")] || written["$"+c.Get("name")])
+			ruleRewritten := c.Name() == "rule" && written["rule"]
+			idRewritten := written["$"+c.ID()+":"+c.Get("name")] || written["$"+c.Get("name")] // $ID:NAME= or $NAME=
+			return !ruleRewritten && !idRewritten
 		})...)
 	case isContainer(old.Name()):
 		return old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(c *cib.Element) bool { return cib.IsResource(c.Name()) })...)
@@ -310,12 +311,13 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 	if err := d.definedOnce(statements); err != nil {
 		return err
 	}
-	work, keepOrder := d.Clone(), mode != LoadUpdate && d.sortedAsShown(statements)
+	work := d.Clone()
+	keepOrder := mode != LoadUpdate && d.sortedAsShown(statements) // see order.go
 	if mode != LoadUpdate {
 		work.clear(mode == LoadPush)
 	}
-	work.existedBefore = nil // the order of the text counts
-	var written []string
+	work.existedBefore = nil // so that new containers are placed in the order of the text
+	var written []string     // the ids of the constraints that the text defines
 	for _, s := range statements {
 		if k, ok := objects[s.Keyword()]; ok && k.section == "constraints" {
 			written = append(written, work.subject(k, s))
@@ -326,12 +328,12 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 	work.release(statements)
 	work.uncomment(statements)
 	var errs []error
-	for len(statements) > 0 {
+	for len(statements) > 0 { // retry the statements that refer to objects not yet defined, until a pass makes no progress
 		var later []Statement
 		var missing []error
 		for _, s := range statements {
 			err := work.define(s, Update)
-			if _, wait := errors.AsType[*missingError](err); wait {
+			if _, isMissing := errors.AsType[*missingError](err); isMissing {
 				later, missing = append(later, s), append(missing, err)
 			} else if err != nil {
 				errs = append(errs, err)
@@ -355,7 +357,8 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 	return nil
 }
 
-// definedOnce refuses a text that defines one object in two ways, as after copying a line. Options and nodes may be given in parts.
+// definedOnce returns an error if a text has two different definitions of one object, as happens when a line is copied and its id
+// is not changed. Options, nodes and the fencing topology may be spread over several statements.
 func (d *Draft) definedOnce(statements []Statement) error {
 	seen := map[[2]string]Statement{}
 	for _, s := range statements {
@@ -390,8 +393,8 @@ func (d *Draft) defines(s Statement) (k kind, id string, ok bool) {
 	return k, e.ID(), ok
 }
 
-// release removes members from containers that the statements define without them. So a text can move members from one
-// container to another.
+// release takes members out of the containers that the statements redefine without them. This lets one text move a member from
+// one container to another.
 func (d *Draft) release(statements []Statement) {
 	for _, s := range statements {
 		k, ok := objects[s.Keyword()]
@@ -415,7 +418,8 @@ func (d *Draft) release(statements []Statement) {
 	}
 }
 
-// uncomment removes the comments of the sets of options for which the statements bring new ones. Several statements may add to one set.
+// uncomment removes the old comments of the option sets for which the statements have new comments. It runs once, before the
+// statements, because several of them may add comments to the same set.
 func (d *Draft) uncomment(statements []Statement) {
 	for _, s := range statements {
 		if k := objects[s.Keyword()]; k.isOptions() && len(s.comments) > 0 {
@@ -432,7 +436,7 @@ func (d *Draft) Replace(conf *cib.Element) {
 	d.tree, d.ids = next.tree, next.ids
 }
 
-// LoadMode says what Load does with the present configuration.
+// LoadMode says what Load does with the current configuration.
 type LoadMode int
 
 // The modes of load.

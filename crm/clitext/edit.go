@@ -83,7 +83,7 @@ func setOp(e *cib.Element, op, interval, name, value string) (*cib.Element, erro
 		return nil, fmt.Errorf("has no such %s operation", op)
 	}
 	changed := match.With(name, value)
-	if _, own := match.Lookup(name); !own && !slices.Contains(opAttrs, name) {
+	if _, isAttr := match.Lookup(name); !isAttr && !slices.Contains(opAttrs, name) { // so it must be an nvpair of the op
 		var found bool
 		if changed, found = setPair(match, name, value); !found {
 			return nil, fmt.Errorf("operation %s has no attribute %q", op, name)
@@ -98,21 +98,21 @@ func replaceChild(e, old, by *cib.Element) *cib.Element {
 	return e.WithChildren(children...)
 }
 
-// AddToGroup puts a primitive into a group: at the end, or after or before a member. The primitive keeps its constraints,
-// unless the group is cloned: then they pass to the clone.
+// AddToGroup puts the primitive id into a group: at the end if where is "", or else "after" or "before" member. The primitive
+// keeps its constraints, unless the group is cloned: then they pass to the clone.
 func (d *Draft) AddToGroup(group, id, where, member string) error {
 	g, ok := d.findResource(group)
 	if !ok || g.elem.Name() != "group" {
 		return fmt.Errorf("there is no group %q", group)
 	}
-	m, in := d.resource(id)
+	primitive, container := d.resource(id)
 	switch {
-	case m == nil || m.Name() != "primitive":
+	case primitive == nil || primitive.Name() != "primitive":
 		return fmt.Errorf("there is no primitive %q; define it first", id)
-	case in != nil && in.ID() == group && isAt(g.elem, id, where, member):
+	case container != nil && container.ID() == group && isAt(g.elem, id, where, member):
 		return nil
-	case in != nil:
-		return fmt.Errorf("%s is already in %s %s; remove it from there first", id, in.Name(), in.ID())
+	case container != nil:
+		return fmt.Errorf("%s is already in %s %s; remove it from there first", id, container.Name(), container.ID())
 	}
 	children := slices.Clone(g.elem.Children())
 	at := len(children)
@@ -126,7 +126,7 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 		}
 	}
 	before := d.Configuration()
-	d.put(g.kind, g.at, g.elem.WithChildren(slices.Insert(children, at, m)...))
+	d.put(g.kind, g.at, g.elem.WithChildren(slices.Insert(children, at, primitive)...))
 	if _, clone := d.resource(group); clone != nil {
 		d.Notes = append(d.Notes, d.followIntoContainer(before, nil)...)
 	}
@@ -140,7 +140,8 @@ func isAt(group *cib.Element, id, where, other string) bool {
 		ids = append(ids, m.ID())
 	}
 	at := slices.Index(ids, other)
-	return where == "" || at >= 0 && slices.Index(ids, id)-at == map[string]int{"after": 1, "before": -1}[where]
+	offset := map[string]int{"after": 1, "before": -1}[where]
+	return where == "" || at >= 0 && slices.Index(ids, id) == at+offset
 }
 
 // RemoveFromGroup removes a primitive from a group. The primitive itself stays; the notes say what no longer applies to it.
@@ -153,7 +154,7 @@ func (d *Draft) RemoveFromGroup(group, id string) error {
 	at := slices.IndexFunc(children, func(c *cib.Element) bool { return cib.IsResource(c.Name()) && c.ID() == id })
 	if at < 0 {
 		if e := d.Configuration().Child("resources").Find(id); e != nil && e.Name() == "primitive" {
-			return nil // it stands alone already
+			return nil // it is in no group, so there is nothing to do
 		}
 		return fmt.Errorf("%s is not in group %s", id, group)
 	}

@@ -40,7 +40,7 @@ func Equivalent(a, b *cib.Element) bool {
 	if a.Name() == "#comment" {
 		return commentText(a) == commentText(b)
 	}
-	if a.Text() != b.Text() || !slices.Equal(meaning(a), meaning(b)) || len(a.Children()) != len(b.Children()) {
+	if a.Text() != b.Text() || !slices.Equal(significantAttrs(a), significantAttrs(b)) || len(a.Children()) != len(b.Children()) {
 		return false
 	}
 	as, bs := byTag(a), byTag(b)
@@ -52,8 +52,8 @@ func Equivalent(a, b *cib.Element) bool {
 	return true
 }
 
-// meaning returns the attributes that matter for Equivalent, sorted.
-func meaning(e *cib.Element) []cib.Attr {
+// significantAttrs returns the attributes that matter for Equivalent, sorted.
+func significantAttrs(e *cib.Element) []cib.Attr {
 	out := []cib.Attr{}
 	for _, a := range e.Attrs() {
 		if a.Name == "id" && isAnonymous(e.Name()) {
@@ -64,7 +64,9 @@ func meaning(e *cib.Element) []cib.Attr {
 		}
 		out = append(out, a)
 	}
-	if _, ref := e.Lookup("id-ref"); e.Name() == "rule" && !ref && e.Get("score") == "" && e.Get("score-attribute") == "" {
+	_, isRef := e.Lookup("id-ref")
+	hasScore := e.Get("score") != "" || e.Get("score-attribute") != ""
+	if e.Name() == "rule" && !isRef && !hasScore { // the parser gives such a rule the score INFINITY
 		out = append(out, cib.Attr{Name: "score", Value: "INFINITY"})
 	}
 	slices.SortFunc(out, func(x, y cib.Attr) int { return strings.Compare(x.Name, y.Name) })

@@ -11,20 +11,21 @@ import (
 
 // This file keeps constraints correct when a resource is put into a group or clone, or when a group or clone is deleted.
 
-// followIntoContainer changes constraints on resources that were put into a container since the configuration before: they
-// now apply to the container. Constraints that the text itself defines (written) stay as they are.
+// followIntoContainer redirects the constraints on resources that have been put into a container: they now apply to the
+// container. before is the configuration before the edit. The constraints with the ids in written, which the user has just
+// defined, are left alone.
 func (d *Draft) followIntoContainer(before *cib.Element, written []string) (notes []string) {
-	inside := map[string]string{}
+	containerOf := map[string]string{} // the top-level container of each resource that is in one
 	for _, container := range d.section("resources") {
 		for c := range cib.All(container) {
 			if c != container && cib.IsResource(c.Name()) {
-				inside[c.ID()] = container.ID()
+				containerOf[c.ID()] = container.ID()
 			}
 		}
 	}
 	moved, stays := map[string]string{}, map[string]bool{}
 	for _, e := range before.Child("resources").Children() {
-		if container := inside[e.ID()]; container != "" && cib.IsResource(e.Name()) {
+		if container := containerOf[e.ID()]; container != "" && cib.IsResource(e.Name()) {
 			moved[e.ID()] = container
 		}
 	}
@@ -38,21 +39,24 @@ func (d *Draft) followIntoContainer(before *cib.Element, written []string) (note
 		if stays[o.id()] {
 			continue
 		}
-		next, to := o.elem, []string(nil)
+		next := o.elem
+		var containers []string
 		names := mentions(o.elem)
 		slices.Sort(names)
 		for _, id := range slices.Compact(names) {
 			if moved[id] != "" {
-				next, to = redirect(next, id, moved[id]), append(to, moved[id])
+				next = redirect(next, id, moved[id])
+				containers = append(containers, moved[id])
 			}
 		}
-		for _, container := range slices.Compact(to) {
-			left := mentions(next)
-			if i := slices.Index(left, container); i >= 0 && slices.Contains(left[i+1:], container) { // it is a constraint between two members, which stays
+		for _, container := range slices.Compact(containers) {
+			named := mentions(next)
+			if i := slices.Index(named, container); i >= 0 && slices.Contains(named[i+1:], container) {
+				// The constraint is between two members, and would now tie the container to itself. Keep the original.
 				next = o.elem
 			}
 		}
-		notes = append(notes, d.replaceConstraint(o, to, next)...)
+		notes = append(notes, d.replaceConstraint(o, containers, next)...)
 	}
 	return notes
 }
@@ -69,14 +73,15 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 		if container.Name() != "group" {
 			base = withoutCloneRoles(base, id)
 		}
-		if base.Get("with-rsc") == id && !strings.HasPrefix(base.Get("score"), "-") { // the members may run on different nodes, and the dependent can follow only one
+		// The members may now run on different nodes, so a resource that ran with the container can follow only one of them.
+		if base.Get("with-rsc") == id && !strings.HasPrefix(base.Get("score"), "-") {
 			base = base.With("with-rsc", members[0])
 		}
 		next := []*cib.Element{redirect(base, id, members[0])}
-		if refersTo(base, id) {
+		if refersTo(base, id) { // each further member needs its own copy of the constraint
 			for _, m := range members[1:] {
 				n := newNamer(d.ids, nil)
-				next = append(next, n.another(redirect(base, id, m), e.ID(), n.fresh(e.ID()+"-"+m)))
+				next = append(next, n.copyWithID(redirect(base, id, m), e.ID(), n.fresh(e.ID()+"-"+m)))
 			}
 		}
 		notes = append(notes, d.replaceConstraint(o, members, next...)...)
@@ -84,7 +89,7 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 	for _, o := range d.objects() {
 		if o.elem.Name() == "tag" && refersTo(o.elem, id) {
 			others := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return refersTo(o.elem, m) })
-			d.put(o.kind, o.at, listing(o.elem, id, others))
+			d.put(o.kind, o.at, expandMembers(o.elem, id, others))
 			notes = append(notes, fmt.Sprintf("tag %s now applies to %s", o.id(), strings.Join(members, ", ")))
 		}
 	}
@@ -101,7 +106,8 @@ func lostInheritance(container *cib.Element, members []string) (notes []string) 
 	for set := range container.Each("meta_attributes") {
 		for pair := range set.Each("nvpair") {
 			name, value := pair.Get("name"), pair.Get("value")
-			if meta := map[string]string{name: value}; effective.TargetRole(meta) == effective.RoleStopped || !effective.Managed(meta, nil) {
+			meta := map[string]string{name: value}
+			if effective.TargetRole(meta) == effective.RoleStopped || !effective.Managed(meta, nil) {
 				notes = append(notes, fmt.Sprintf("%s no longer %s %s=%s from %s %s", strings.Join(members, ", "), verb, name, value, container.Name(), container.ID()))
 			}
 		}
@@ -112,7 +118,7 @@ func lostInheritance(container *cib.Element, members []string) (notes []string) 
 	return notes
 }
 
-// replaceConstraint replaces one constraint with others and returns a note about it.
+// replaceConstraint replaces the constraint old with those in next, and returns a note that it now applies to the resources to.
 func (d *Draft) replaceConstraint(old object, to []string, next ...*cib.Element) []string {
 	if old.kind.keyword == "xml" || next[0] == old.elem {
 		return nil
@@ -133,7 +139,7 @@ func (d *Draft) constraints() (all []object) {
 	return all
 }
 
-// mentions returns the resources that a constraint names, one as often as it is named.
+// mentions returns the ids of the resources that a constraint names, including repeats.
 func mentions(e *cib.Element) (ids []string) {
 	for _, name := range refAttrs[e.Name()] {
 		if id := e.Get(name); id != "" {
@@ -150,14 +156,14 @@ func mentions(e *cib.Element) (ids []string) {
 func withMembers(e *cib.Element, id string, members []string) *cib.Element {
 	for i, set := range e.Children() {
 		if set.Name() == "resource_set" && len(members) > 1 && refersTo(set, id) {
-			e = e.ReplaceChild(i, listing(set, id, members))
+			e = e.ReplaceChild(i, expandMembers(set, id, members))
 		}
 	}
 	return e
 }
 
-// listing returns a resource set or a tag that lists members in place of their container.
-func listing(e *cib.Element, id string, members []string) *cib.Element {
+// expandMembers returns the resource set or tag e, with the entry for container id replaced by entries for members.
+func expandMembers(e *cib.Element, id string, members []string) *cib.Element {
 	var refs []*cib.Element
 	for _, ref := range e.Children() {
 		if ref.ID() != id {
@@ -182,7 +188,9 @@ func withoutCloneRoles(e *cib.Element, id string) *cib.Element {
 		e = withoutPromotion(e, "role")
 	}
 	for i, c := range e.Children() {
-		if c.Name() == "rule" && e.Get("rsc") == id || c.Name() == "resource_set" && len(c.Children()) == 1 && refersTo(c, id) {
+		isRuleForClone := c.Name() == "rule" && e.Get("rsc") == id
+		isSetOfClone := c.Name() == "resource_set" && len(c.Children()) == 1 && refersTo(c, id)
+		if isRuleForClone || isSetOfClone {
 			e = e.ReplaceChild(i, withoutPromotion(withoutPromotion(c, "role"), "action"))
 		}
 	}
@@ -202,8 +210,8 @@ func withoutPromotion(e *cib.Element, attr string) *cib.Element {
 	return e
 }
 
-// another returns a copy of a constraint with another id, and new ids for its parts.
-func (n *namer) another(e *cib.Element, id, other string) *cib.Element {
+// copyWithID returns a copy of a constraint in which its id is replaced by other, and its parts have new ids.
+func (n *namer) copyWithID(e *cib.Element, id, other string) *cib.Element {
 	switch own := e.ID(); {
 	case own == id:
 		e = e.With("id", other)
@@ -211,7 +219,7 @@ func (n *namer) another(e *cib.Element, id, other string) *cib.Element {
 		e = e.With("id", n.fresh(other+strings.TrimPrefix(own, id)))
 	}
 	for i, c := range e.Children() {
-		e = e.ReplaceChild(i, n.another(c, id, other))
+		e = e.ReplaceChild(i, n.copyWithID(c, id, other))
 	}
 	return e
 }

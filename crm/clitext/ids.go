@@ -10,8 +10,8 @@ import (
 // This file generates the ids that a text leaves out. They must be the same each time, and the same as those of crmsh:
 // otherwise a text that was printed and loaded again would change the CIB.
 
-// isReference reports whether the id of an element with this tag may be equal to that of another element. It either refers to the
-// other element, or it belongs to a node: a resource may have the same id as a node.
+// isReference reports whether the id of an element with this tag need not be unique: it refers to another element, or it is the
+// id of a node, which a resource may share.
 func isReference(tag string) bool {
 	switch tag {
 	case "resource_ref", "obj_ref", "role", "node":
@@ -23,10 +23,12 @@ func isReference(tag string) bool {
 // idPool counts how often each id is used in a configuration.
 type idPool map[string]int
 
+// add changes the count of every id in e and its descendants: by is 1 when e is added, and -1 when it is removed.
 func (p idPool) add(e *cib.Element, by int) {
 	for x := range cib.All(e) {
 		if id := x.ID(); id != "" && !isReference(x.Name()) {
-			if p[id] += by; p[id] <= 0 {
+			p[id] += by
+			if p[id] <= 0 {
 				delete(p, id)
 			}
 		}
@@ -35,14 +37,14 @@ func (p idPool) add(e *cib.Element, by int) {
 
 // namer makes ids for the parts of a new object. The ids of the object that it replaces may be used again.
 type namer struct {
-	pool       idPool
+	pool       idPool          // all ids of the configuration
 	idsToReuse idPool          // ids of the replaced object
-	local      map[string]bool // given out for this object
-	auto       map[string]bool // those made here, not written by the user
+	local      map[string]bool // ids of the new object so far
+	auto       map[string]bool // the ids in local that were generated, not written by the user
 	next       map[series]int  // the first number that may be free
 }
 
-// series stands for ids made from a prefix and a number, beginning with start.
+// series identifies a sequence of generated ids, such as web-0, web-1, by its prefix and first number.
 type series struct {
 	prefix string
 	start  int
@@ -94,11 +96,10 @@ func (n *namer) claim(w word, id string) error {
 	return nil
 }
 
-// ncName replaces characters that an XML id must not have with dots, as Pacemaker does. Like crmsh it keeps #, so that
-// both make the same ids.
+// ncName makes a valid XML id (an NCName) by replacing invalid characters with dots, as Pacemaker and crmsh do.
 func ncName(s string) string {
 	return strings.Map(func(r rune) rune {
-		if needsQuote(r) && r != '#' && r < 0x80 {
+		if invalidInID(r) {
 			return '.'
 		}
 		return r

@@ -61,10 +61,10 @@ func FromArgs(args []string) Statement {
 	return s
 }
 
-// unquoted returns a statement of [FromArgs] without quotation marks that enclose a value or a whole word. Programs write
-// them for crmsh, which reads arguments without blanks as it reads a line. Those around blanks belong to the value.
+// unquoted removes the quotation marks around the values and words of a statement made by [FromArgs]. Scripts for crmsh pass
+// arguments such as ip="10.0.0.1" with literal quotes, which crmsh strips. Around text with spaces, the quotes stay in the value.
 func (s Statement) unquoted() Statement {
-	if s.Line() > 0 {
+	if s.Line() > 0 { // parsed from a text, so the lexer has handled the quotes
 		return s
 	}
 	s.words = slices.Clone(s.words)
@@ -76,10 +76,12 @@ func (s Statement) unquoted() Statement {
 	return s
 }
 
-// unenclosed removes the quotation marks around a text that has neither blanks nor more of these marks.
+// unenclosed removes the quotation marks around s, unless s contains white space or further marks of that kind.
 func unenclosed(s string) string {
 	for _, mark := range []string{`"`, `'`} {
-		if parts := strings.Split(s, mark); len(parts) == 3 && parts[0]+parts[2] == "" && !strings.ContainsFunc(s, unicode.IsSpace) {
+		parts := strings.Split(s, mark)
+		enclosed := len(parts) == 3 && parts[0] == "" && parts[2] == ""
+		if enclosed && !strings.ContainsFunc(s, unicode.IsSpace) {
 			return parts[1]
 		}
 	}
@@ -91,12 +93,9 @@ func XMLStatement(e *cib.Element) Statement {
 	return Statement{words: []word{{text: "xml", eq: -1}}, raw: e.String()}
 }
 
-// Statements splits a text into statements: one to a line, a backslash at the
-// end of a line continues it, a line that begins with # is a comment and goes
-// with the statement after it. Words are separated by blanks; single and double
-// quotes group, a backslash outside single quotes takes the next character's
-// meaning away (inside double quotes only that of " and \). The text may be as an
-// editor or a word processor left it (see [plaintext]).
+// Statements splits a text into statements, one per line. A backslash at the end of a line continues it. A line that begins with
+// # is a comment, and belongs to the next statement. Words are split as in a shell: quotes group them, and a backslash escapes
+// the next character (in double quotes only " and \, in single quotes none). [plaintext] cleans up text from word processors.
 func Statements(text string) ([]Statement, error) {
 	var out []Statement
 	var comments []string
@@ -148,17 +147,17 @@ func Statements(text string) ([]Statement, error) {
 	return out, nil
 }
 
-// statement splits the lines of one statement into words.
-func statement(lines []string, first int) (Statement, error) {
+// statement splits the lines of one statement into words. firstLine is the number of the first of these lines.
+func statement(lines []string, firstLine int) (Statement, error) {
 	var s Statement
 	joined := strings.TrimSpace(strings.Join(lines, "\n"))
 	keyword, rest, _ := cutSpace(joined)
 	s.raw = rest
 	if keyword == "xml" {
-		s.words = []word{{text: keyword, eq: -1, line: first}}
+		s.words = []word{{text: keyword, eq: -1, line: firstLine}}
 		return s, nil
 	}
-	l := lexer{line: first}
+	l := lexer{line: firstLine}
 	for _, r := range plaintext.Typed(joined) {
 		l.next(r)
 	}
@@ -253,7 +252,8 @@ func quote(s string) string {
 	b.WriteByte('"')
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c == '"' || c == '\\' && (i+1 == len(s) || s[i+1] == '"' || s[i+1] == '\\') {
+		readAsEscape := c == '\\' && (i+1 == len(s) || s[i+1] == '"' || s[i+1] == '\\') // other backslashes are literal
+		if c == '"' || readAsEscape {
 			b.WriteByte('\\')
 		}
 		b.WriteByte(c)

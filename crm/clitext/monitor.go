@@ -39,10 +39,12 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 		if op.Get("name") != "monitor" || op.Get("role") != roleName(role) || !sameInterval(op.Get("interval"), interval) {
 			continue
 		}
-		if mode == Create && !sameInterval(op.Get("timeout"), timeout) {
+		timeoutDiffers := !sameInterval(op.Get("timeout"), timeout)
+		if mode == Create && timeoutDiffers {
 			return errorAt(times, "%s already has a monitor with this interval (%s); change it with \"edit\" or \"set\"", id, op.ID())
 		}
-		if ops := rsc.Child("operations"); !sameInterval(op.Get("timeout"), timeout) && timeout != "" {
+		if timeoutDiffers && timeout != "" {
+			ops := rsc.Child("operations")
 			d.put(o.kind, o.at, replaceChild(rsc, ops, replaceChild(ops, op, op.With("timeout", timeout))))
 		}
 		return nil

@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// Nearest returns the known word a misspelled one was most likely meant to be: the
-// same word in another case, the only one that begins with it, or the one with the smallest edit distance, if
-// that is at most a third of its length (at least 2, for up to three letters 1).
-// "" when none is near. Ties go to the first in sorted order.
+// Nearest returns the known word that a misspelled word most likely means, or "" if none is close. It tries the same word in
+// another case, then the only known word that begins with it, then the word with the smallest edit distance. That distance may be
+// a third of the word's length, but at least 2; for up to three letters it may be 1. Ties go to the first in sorted order.
 func Nearest(word string, known []string) string {
 	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, word) }); i >= 0 && !slices.Contains(known, word) {
 		return known[i]
@@ -18,13 +17,13 @@ func Nearest(word string, known []string) string {
 	}
 	limit := max(2, len(word)/3)
 	if len(word) <= 3 {
-		limit = 1 // of short words everything is near
+		limit = 1 // with 2, a short word would be close to almost any other
 	}
 	best, bestDistance := "", limit+1
 	for _, k := range slices.Sorted(slices.Values(known)) {
 		d := distance(word, k, limit+1)
 		if d <= limit && len(word) > 3 && strings.HasPrefix(k, word) {
-			d -= limit // a word that was cut short is likelier than a slip
+			d -= limit // an abbreviation is more likely than a typo
 		}
 		if d < bestDistance {
 			best, bestDistance = k, d

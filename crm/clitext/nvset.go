@@ -75,7 +75,8 @@ func isScore(text string) bool {
 	return name == "score" && value != ""
 }
 
-// nvpair reads name=value, name, $id:name=value, $name=value, @id or @id:name.
+// nvpair reads one pair: name=value, or a name alone. $id:name=value also gives the pair's id, and $name=value uses the name as
+// the id. @id and @id:name refer to another pair.
 func (b *builder) nvpair(w word, setID string) (*cib.Element, error) {
 	if !w.quoted && strings.HasPrefix(w.text, "@") {
 		ref, name, named := strings.Cut(w.text[1:], ":")
@@ -85,8 +86,8 @@ func (b *builder) nvpair(w word, setID string) (*cib.Element, error) {
 		}
 		return e, nil
 	}
-	name, value, ok := w.pair()
-	if !ok {
+	name, value, hasValue := w.pair()
+	if !hasValue {
 		name = w.text
 	}
 	id := ""
@@ -100,14 +101,14 @@ func (b *builder) nvpair(w word, setID string) (*cib.Element, error) {
 			return nil, err
 		}
 	}
-	if name == "" || !ok && !isWord(name) {
+	if name == "" || !hasValue && !isWord(name) {
 		return nil, errorAt(w, "expected name=value, without spaces around =; quote the value if it contains spaces")
 	}
 	if id == "" {
 		id = b.fresh(setID + "-" + name)
 	}
 	e := cib.New("nvpair", "name", name)
-	if ok {
+	if hasValue {
 		e = e.With("value", value)
 	}
 	return e.With("id", id), nil
@@ -122,7 +123,7 @@ func printSet(p *printer, keyword string, e *cib.Element, base string) string {
 	if ref, ok := e.Lookup("id-ref"); ok {
 		return keyword + " $id-ref=" + quote(ref)
 	}
-	if !p.made(base+"-"+e.Name(), e.ID()) {
+	if !p.implies(base+"-"+e.Name(), e.ID()) {
 		words = append(words, "$id="+quote(e.ID()))
 	}
 	words = append(words, printSetBody(p, e)...)
@@ -153,7 +154,7 @@ func printPair(p *printer, nv *cib.Element, setID string) string {
 	}
 	text := printName(nv.Get("name"))
 	switch id := nv.ID(); {
-	case p.made(setID+"-"+nv.Get("name"), id):
+	case p.implies(setID+"-"+nv.Get("name"), id): // the parser generates this id, so it is not printed
 	case id == nv.Get("name"):
 		text = "$" + text
 	default:

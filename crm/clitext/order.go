@@ -7,8 +7,8 @@ import (
 	"systole/crm/cib"
 )
 
-// The order of a configuration matters: of two resources with the same priority, the first chooses its node first. "configure show" sorts
-// what it prints, so its output says nothing about that order. This file keeps the order when such a text replaces the configuration.
+// The order of a configuration matters: of two resources with the same priority, the first chooses its node first. But "configure
+// show" sorts its output, so loading that output would reorder the CIB. This file keeps the CIB's order in that case.
 
 // sortedAsShown reports whether the statements about existing objects are in the order in which Show prints them by default.
 func (d *Draft) sortedAsShown(statements []Statement) bool {
@@ -27,7 +27,7 @@ func (d *Draft) sortedAsShown(statements []Statement) bool {
 func inOrderOf(old, conf *cib.Element) *cib.Element {
 	sections := arranged(old, conf)
 	for i, section := range sections {
-		if was := old.Child(section.Name()); was != nil && section.Name() != "fencing-topology" { // that is one object
+		if was := old.Child(section.Name()); was != nil && section.Name() != "fencing-topology" { // its levels are not objects
 			sections[i] = section.WithChildren(arranged(was, section)...)
 		}
 	}
@@ -36,11 +36,11 @@ func inOrderOf(old, conf *cib.Element) *cib.Element {
 
 // arranged returns the children of an element in the order that they have in an older one, followed by the new ones.
 func arranged(old, e *cib.Element) []*cib.Element {
-	place := map[[2]string]int{}
+	rankOf := map[[2]string]int{}
 	for i, c := range old.Children() {
-		place[[2]string{c.Name(), c.ID()}] = i - len(old.Children()) // below the 0 of what is new
+		rankOf[[2]string{c.Name(), c.ID()}] = i - len(old.Children()) // negative, so that new children (0) sort last
 	}
 	return slices.SortedStableFunc(slices.Values(e.Children()), func(a, b *cib.Element) int {
-		return cmp.Compare(place[[2]string{a.Name(), a.ID()}], place[[2]string{b.Name(), b.ID()}])
+		return cmp.Compare(rankOf[[2]string{a.Name(), a.ID()}], rankOf[[2]string{b.Name(), b.ID()}])
 	})
 }

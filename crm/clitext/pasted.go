@@ -30,7 +30,7 @@ func withoutPrompt(s Statement) (left Statement, ok bool) {
 	return s, true
 }
 
-// objectsOnly removes configure and commit from the statements of a text that may be a copy of a whole session.
+// objectsOnly strips the shell commands "configure" and "commit" from statements, which may be pasted from a whole session.
 func objectsOnly(statements []Statement) (out []Statement) {
 	for _, s := range statements {
 		if s.Keyword() == "configure" && len(s.words) > 1 {
@@ -43,7 +43,7 @@ func objectsOnly(statements []Statement) (out []Statement) {
 	return out
 }
 
-// Blank reports whether a text has nothing but comments, white space and the words that frame a session.
+// Blank reports whether a text has nothing but comments, white space, prompts, and the commands "configure" and "commit".
 func Blank(text string) bool {
 	statements, err := Statements(text)
 	return err == nil && objectsOnly(statements) == nil
@@ -57,22 +57,23 @@ func (d *Draft) moveOldOptions(s Statement, mode Mode) (left Statement, ok bool,
 	}
 	left = s
 	left.words = nil
-	options := 0
+	optionsLeft := 0
 	for _, w := range s.words {
 		name, value, _ := strings.Cut(w.text, "=")
-		section, now := cib.MovedOption(name)
+		section, newName := cib.MovedOption(name)
 		if w.eq < 0 || section == "" {
 			left.words = append(left.words, w)
 			if w.eq >= 0 && name != "$id" {
-				options++
+				optionsLeft++
 			}
 			continue
 		}
-		moved := Statement{words: []word{{text: section, eq: -1, line: w.line}, {text: now + "=" + value, eq: len(now), line: w.line}}}
+		moved := Statement{words: []word{{text: section, eq: -1, line: w.line}, {text: newName + "=" + value, eq: len(newName), line: w.line}}}
 		if err := d.define(moved, mode); err != nil {
 			return s, false, err
 		}
-		d.Notes = append(d.Notes, fmt.Sprintf("%s is now called %s and belongs in %s", name, now, section))
+		d.Notes = append(d.Notes, fmt.Sprintf("%s is now called %s and belongs in %s", name, newName, section))
 	}
-	return left, options > 0 || len(left.words) == len(s.words), nil
+	nothingMoved := len(left.words) == len(s.words)
+	return left, optionsLeft > 0 || nothingMoved, nil
 }

@@ -12,6 +12,8 @@ import (
 // sectionOrder is the order of the sections in a new configuration.
 var sectionOrder = []string{"crm_config", "nodes", "resources", "constraints", "fencing-topology", "acls", "tags", "alerts", "rsc_defaults", "op_defaults"}
 
+const requiredSections = 4 // the first entries of sectionOrder, which every configuration has
+
 // setSection replaces the children of a section. It creates a missing section, and removes an optional one that is
 // empty.
 func (d *Draft) setSection(name string, children []*cib.Element) {
@@ -27,7 +29,7 @@ func (d *Draft) setSection(name string, children []*cib.Element) {
 }
 
 // isOptional reports whether a section is left out if it is empty.
-func isOptional(section string) bool { return slices.Index(sectionOrder, section) >= 4 }
+func isOptional(section string) bool { return slices.Index(sectionOrder, section) >= requiredSections }
 
 // section returns the children of a section.
 func (d *Draft) section(name string) []*cib.Element {
@@ -42,7 +44,7 @@ type object struct {
 	kind kind
 	elem *cib.Element
 	in   *cib.Element // the container of a resource, nil at the top; its members may have changed since
-	at   *branch
+	at   *branch      // its place in the draft's tree
 }
 
 // id returns the id by which users know the object; for nodes this is the name.
@@ -75,6 +77,14 @@ func kindIn(section, tag string) kind {
 }
 
 func isContainer(tag string) bool { return cib.IsResource(tag) && tag != "primitive" }
+
+// membersOf returns the resources directly inside a group, clone or bundle; nil for any other element.
+func membersOf(e *cib.Element) []*cib.Element {
+	if !isContainer(e.Name()) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return !cib.IsResource(c.Name()) })
+}
 
 // find returns the object with the id. Nodes are found by their name, and only if no other object has that id.
 func (d *Draft) find(id string) (object, bool) {
@@ -109,9 +119,9 @@ func (d *Draft) findResource(id string) (object, bool) {
 	return b.object(), true
 }
 
-// put puts an object into the configuration. It replaces the old one, or goes to the end of its section. A new
-// container for resources that existed before the editing began goes where the first of them was. Its members are moved
-// into it. Resources that are no longer in an old container go to the end of the section.
+// put stores the element e in the configuration, in place of old, or at the end of its section if old is nil. If e is a
+// container, its members are moved into it, and former members go to the end of the section. A new container takes the place of
+// its first member if that is in d.existedBefore, because the order of resources affects their placement.
 func (d *Draft) put(k kind, old *branch, e *cib.Element) {
 	if old != nil {
 		if old.element() == e {
@@ -119,7 +129,7 @@ func (d *Draft) put(k kind, old *branch, e *cib.Element) {
 		}
 		d.ids.add(old.elem, -1)
 	}
-	if k.section == "" {
+	if k.section == "" { // the fencing topology, which is a section by itself
 		d.ids.add(e, 1)
 		d.setSection(e.Name(), e.Children())
 		return
@@ -149,16 +159,13 @@ func (d *Draft) put(k kind, old *branch, e *cib.Element) {
 	d.tree.insert(section, -1, released...)
 }
 
-// gather removes the members of a new container from the section. first is the first of them, released are the members of the old container
-// that the new one does not have.
+// gather removes the members of container e from the top level of the section. first is the earliest of those removed. released
+// are the members of the old container that e no longer has.
 func (d *Draft) gather(section, old *branch, e *cib.Element) (first *branch, released []*cib.Element) {
 	member := map[string]bool{}
-	for _, c := range e.Children() {
-		if !cib.IsResource(c.Name()) {
-			continue
-		}
+	for _, c := range membersOf(e) {
 		member[c.ID()] = true
-		if b := d.tree.find(section, c.ID()); b != nil && b != old && b.in == section {
+		if b := d.tree.find(section, c.ID()); b != nil && b != old && b.parent == section {
 			if first == nil || b.at < first.at {
 				first = b
 			}
@@ -214,6 +221,7 @@ func joinLines(raw string) string {
 	return strings.ReplaceAll(raw, "\\\n", "\n")
 }
 
+// placeXML puts one object, given as XML, into a section, after checking that its ids are free. s is for errors.
 func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode) error {
 	k := kindIn(section, e.Name())
 	id := object{kind: k, elem: e}.id()
@@ -221,9 +229,7 @@ func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode)
 		return errorAt(s.words[0], "the <%s> element has no id; add one", e.Name())
 	}
 	o, exists := d.find(id)
-	if exists && (o.kind.section != section || o.elem.Name() != e.Name()) {
-		exists = false
-	}
+	exists = exists && o.kind.section == section && o.elem.Name() == e.Name()
 	if exists && mode == Create {
 		if Equivalent(o.elem, e) {
 			return nil

@@ -9,18 +9,19 @@ import (
 	"systole/crm/redact"
 )
 
-// printer writes one object as text. It generates the same ids as the reader, so it knows which ids must be written.
+// printer prints one object as a statement. It leaves out the ids that the parser would generate anyway, so it repeats the
+// parser's way of generating them (see namer).
 type printer struct {
-	keyword string
-	nodes   []*cib.Element
-	used    map[string]bool
+	keyword string          // the first word of the statement
+	nodes   []*cib.Element  // the nodes section, for fencing_topology
+	used    map[string]bool // the ids printed or implied so far
 }
 
-// take notes an id that is written in the text.
-func (p *printer) take(id string) { p.used[id] = true }
+// markUsed records an id as used, so that implies does not expect the parser to generate it.
+func (p *printer) markUsed(id string) { p.used[id] = true }
 
-// made reports whether the reader will generate this id from the base.
-func (p *printer) made(base, id string) bool {
+// implies reports whether the parser would generate id from base, so that the id need not be printed. It records id as used.
+func (p *printer) implies(base, id string) bool {
 	want := ncName(base)
 	for i := 0; p.used[want]; i++ {
 		want = ncName(base) + "-" + strconv.Itoa(i)
@@ -32,20 +33,20 @@ func (p *printer) made(base, id string) bool {
 // continuation is written between the parts of a statement.
 const continuation = " \\\n\t"
 
-// text prints an object of the draft as a statement, without a line end. It uses XML if the statement would not have exactly
-// the same meaning. Secret values are masked, but do not decide between the two forms.
+// text prints an object as a statement, without a final newline. It falls back to an xml statement if the normal form would not
+// have exactly the same meaning. Secret values are masked after the form has been chosen.
 func (d *Draft) text(o object, secrets redact.Secrets) (text string, asXML bool) {
-	e := secrets.Mask(o.elem)
+	masked := secrets.Mask(o.elem)
 	if text, ok := d.statement(o); ok {
-		if e != o.elem {
-			text = d.print(o.kind, e)
+		if masked != o.elem {
+			text = d.print(o.kind, masked)
 		}
 		return o.comments() + text, false
 	}
 	if o.kind.tag == "meta_attributes" { // two sections have such elements, so the section must be written too
-		e = cib.New(o.kind.section).WithChildren(e)
+		masked = cib.New(o.kind.section).WithChildren(masked)
 	}
-	return "xml " + strings.ReplaceAll(e.String(), "\n", " \\\n"), true
+	return "xml " + strings.ReplaceAll(masked.String(), "\n", " \\\n"), true
 }
 
 // statement prints the object as a statement. It reads its output again and returns false if the result differs.
@@ -54,13 +55,13 @@ func (d *Draft) statement(o object) (string, bool) {
 		return "", false
 	}
 	text := d.print(o.kind, o.elem)
-	ss, err := Statements(text)
-	if err != nil || len(ss) != 1 || ss[0].Keyword() != o.kind.keyword {
+	statements, err := Statements(text)
+	if err != nil || len(statements) != 1 || statements[0].Keyword() != o.kind.keyword {
 		return "", false
 	}
 	reader := &builder{namer: newNamer(idPool{}, nil), draft: &Draft{tree: d.tree}}
-	back, err := o.kind.read(reader, &scan{words: ss[0].words, pos: 1})
-	if err != nil || !Equivalent(back, withoutComments(o.elem)) {
+	reparsed, err := o.kind.read(reader, &scan{words: statements[0].words, pos: 1})
+	if err != nil || !Equivalent(reparsed, withoutComments(o.elem)) {
 		return "", false
 	}
 	return text, true

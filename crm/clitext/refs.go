@@ -24,8 +24,7 @@ var refAttrs = map[string][]string{
 	"role":           {"id"},
 }
 
-// refersTo reports whether an element refers to the object. It may be a constraint, a tag, a container, a resource with a template
-// or a fencing level.
+// refersTo reports whether e refers to the object with the id. e may be a constraint, tag, container, primitive or fencing level.
 func refersTo(e *cib.Element, id string) bool {
 	for _, name := range refAttrs[e.Name()] {
 		if e.Get(name) == id {
@@ -87,13 +86,12 @@ func (d *Draft) deletedWithOther(original *Draft, id string) bool {
 	return was && !is
 }
 
-// remove removes one object. Constraints on a container then apply to heirs, its former members.
+// remove removes one object, and the references to it. Constraints on a container pass to its members, the heirs. If that leaves
+// the enclosing group or clone empty, it is removed too, and heirs are passed on to that call.
 func (d *Draft) remove(o object, heirs ...string) (notes []string) {
 	d.drop(o)
-	for _, c := range o.elem.Children() {
-		if isContainer(o.elem.Name()) && cib.IsResource(c.Name()) {
-			heirs = append(heirs, c.ID())
-		}
+	for _, m := range membersOf(o.elem) {
+		heirs = append(heirs, m.ID())
 	}
 	if len(heirs) > 0 {
 		notes = append(d.followOutOfContainer(o.elem, heirs), lostInheritance(o.elem, heirs)...)
@@ -104,34 +102,31 @@ func (d *Draft) remove(o object, heirs ...string) (notes []string) {
 	if o.in == nil {
 		return notes
 	}
-	in, _ := d.findResource(o.in.ID())
-	if in.elem == nil || slices.ContainsFunc(in.elem.Children(), func(c *cib.Element) bool { return cib.IsResource(c.Name()) }) || in.elem.Name() == "bundle" {
+	container, _ := d.findResource(o.in.ID())
+	if container.elem == nil || len(membersOf(container.elem)) > 0 || container.elem.Name() == "bundle" { // a bundle may be empty
 		return notes
 	}
-	notes = append(notes, fmt.Sprintf("%s %s removed: it no longer contains any resources", in.kind.keyword, in.id()))
-	return append(notes, d.remove(in, heirs...)...)
+	notes = append(notes, fmt.Sprintf("%s %s removed: it no longer contains any resources", container.kind.keyword, container.id()))
+	return append(notes, d.remove(container, heirs...)...)
 }
 
-// drop removes the element. The members of a container take its place.
+// drop removes an object from the tree, but not the references to it. The members of a container become top-level resources.
 func (d *Draft) drop(o object) {
 	d.ids.add(o.elem, -1)
-	var members []*cib.Element
-	if isContainer(o.elem.Name()) {
-		for _, c := range o.elem.Children() {
-			if cib.IsResource(c.Name()) {
-				members = append(members, c)
-				d.ids.add(c, 1)
-			}
-		}
+	members := membersOf(o.elem)
+	for _, m := range members {
+		d.ids.add(m, 1)
 	}
 	d.tree.cut(o.at)
 	if o.in != nil {
 		d.tree.insert(d.tree.section("resources"), -1, members...)
 		return
 	}
-	d.tree.insert(o.at.in, o.at.at, members...)
-	if isOptional(o.kind.section) && !slices.ContainsFunc(o.at.in.parts, func(b *branch) bool { return b != nil }) {
-		d.tree.cut(o.at.in)
+	section := o.at.parent
+	d.tree.insert(section, o.at.at, members...)
+	isEmpty := !slices.ContainsFunc(section.parts, func(b *branch) bool { return b != nil })
+	if isEmpty && isOptional(o.kind.section) {
+		d.tree.cut(section)
 	}
 }
 
@@ -176,17 +171,17 @@ func withoutRef(e *cib.Element, id string) *cib.Element {
 			children = append(children, c)
 		}
 	}
-	named := func(c *cib.Element) bool {
+	isReferring := func(c *cib.Element) bool {
 		return refAttrs[c.Name()] != nil || c.Name() == "resource_set" || c.Name() == "fencing-level"
 	}
-	if e.Name() != "acl_target" && e.Name() != "acl_group" && !slices.ContainsFunc(children, named) {
+	if e.Name() != "acl_target" && e.Name() != "acl_group" && !slices.ContainsFunc(children, isReferring) {
 		return nil
 	}
 	return simplify(e.WithChildren(children...))
 }
 
-// simplify changes a constraint with resource sets into the simple form if it has only two resources and the meaning stays the
-// same. It returns nil if only one resource is left.
+// simplify converts an order or colocation with resource sets into the simple form (first/then, rsc/with-rsc), if it has only two
+// resources and the meaning stays the same. It returns nil if only one resource is left.
 func simplify(e *cib.Element) *cib.Element {
 	if e.Name() != "rsc_order" && e.Name() != "rsc_colocation" {
 		return e
@@ -194,21 +189,23 @@ func simplify(e *cib.Element) *cib.Element {
 	var names, roles []string
 	sets := 0
 	attr := map[string]string{"rsc_order": "action", "rsc_colocation": "role"}[e.Name()]
-	strict := true
+	fitsSimpleForm := true
 	for set := range e.Each("resource_set") {
 		if set.Get("id-ref") != "" { // its members are listed elsewhere
 			return e
 		}
 		sets++
-		n := 0
+		members := 0
 		for r := range set.Each("resource_ref") {
 			names, roles = append(names, r.ID()), append(roles, set.Get(attr))
-			n++
+			members++
 		}
 		for _, a := range set.Attrs() {
-			on, isTruth := cib.ParseBool(a.Value)
-			if a.Name != "id" && a.Name != attr && !(isTruth && (a.Name == "sequential" || a.Name == "require-all") && (on || n == 1)) {
-				strict = false // the simple form cannot say this
+			on, isBool := cib.ParseBool(a.Value)
+			isSetOption := a.Name == "sequential" || a.Name == "require-all"
+			hasNoEffect := isSetOption && isBool && (on || members == 1) // true is the default, and one member has no others
+			if a.Name != "id" && a.Name != attr && !hasNoEffect {
+				fitsSimpleForm = false
 			}
 		}
 	}
@@ -217,7 +214,7 @@ func simplify(e *cib.Element) *cib.Element {
 		return e
 	case len(names) < 2:
 		return nil
-	case len(names) > 2 || !strict:
+	case len(names) > 2 || !fitsSimpleForm:
 		return e
 	}
 	first, second := 0, 1
@@ -226,7 +223,7 @@ func simplify(e *cib.Element) *cib.Element {
 	}
 	e = e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.Name() == "resource_set" })...)
 	if e.Name() == "rsc_order" {
-		if roles[first] != "" { // a set without an action starts, but the simple form would repeat the first action
+		if roles[first] != "" { // a set's action defaults to start, but then-action would default to first-action
 			roles[second] = cmp.Or(roles[second], "start")
 		}
 		e = withRef(e, "first", "first-action", ref{names[first], roles[first]})

@@ -27,11 +27,12 @@ func (d *Draft) Rename(oldID, newID string) error {
 	case d.ids[newID] > 0:
 		return fmt.Errorf("the id %q is already in use; choose another", newID)
 	}
-	shared := map[string]bool{}
+	shared := map[string]bool{} // the ids that an id-ref names
 	for e := range cib.All(d.Configuration()) {
 		shared[e.Get("id-ref")] = true
 	}
 	renamed := d.renameIn(o.elem, oldID, newID, shared).With("id", newID)
+	// Collect the old and new ids for the ACLs, which may also name the constraint that "crm resource move" creates.
 	ids := map[string]string{model.MovePrefix + oldID: model.MovePrefix + newID}
 	after := slices.Collect(cib.All(renamed))
 	for i, e := range slices.Collect(cib.All(o.elem)) {
@@ -39,7 +40,7 @@ func (d *Draft) Rename(oldID, newID string) error {
 			ids[e.ID()] = after[i].ID()
 		}
 	}
-	if isContainer(o.elem.Name()) { // the members are not part of the name
+	if isContainer(o.elem.Name()) { // its members are unchanged, so none has to be moved
 		d.swap(o, renamed)
 	} else {
 		d.put(o.kind, o.at, renamed)
@@ -63,10 +64,10 @@ func (d *Draft) swap(o object, e *cib.Element) {
 	d.tree.set(o.at, e)
 }
 
-// renameIn changes the ids that begin with the old id of an object. An id stays if the new one is in use, or if it is shared:
-// something refers to it.
+// renameIn renames the ids in e that begin with oldID and "-". It keeps an id that is in shared, or whose new form is in use.
 func (d *Draft) renameIn(e *cib.Element, oldID, newID string, shared map[string]bool) *cib.Element {
-	if rest, found := strings.CutPrefix(e.ID(), oldID+"-"); found && !isReference(e.Name()) && !shared[e.ID()] && d.ids[newID+"-"+rest] == 0 {
+	rest, derived := strings.CutPrefix(e.ID(), oldID+"-")
+	if derived && !isReference(e.Name()) && !shared[e.ID()] && d.ids[newID+"-"+rest] == 0 {
 		e = e.With("id", newID+"-"+rest)
 	}
 	children := slices.Clone(e.Children())
@@ -104,7 +105,7 @@ func redirect(e *cib.Element, oldID, newID string) *cib.Element {
 // namedID finds the ids that an XPath compares an attribute with.
 var namedID = regexp.MustCompile(`(@(?:id|rsc|with-rsc|first|then)\s*=\s*['"])([^'"]*)`)
 
-// redirectRoles makes the permissions of all roles follow renamed ids. Otherwise a new name would lift a "deny".
+// redirectRoles updates the ACL permissions that name a renamed id. Otherwise, renaming an object would lift a "deny" on it.
 func (d *Draft) redirectRoles(renamed map[string]string) {
 	for _, o := range d.objects() {
 		role := o.elem
@@ -135,7 +136,8 @@ func (d *Draft) patternNotes(oldID, newID string) (notes []string) {
 		pattern, has := o.elem.Lookup("rsc-pattern")
 		match := model.Pattern(pattern)
 		_, before := match(oldID)
-		switch _, after := match(newID); {
+		_, after := match(newID)
+		switch {
 		case has && before && !after:
 			notes = append(notes, fmt.Sprintf("location %s no longer applies to %s, because its pattern does not match the new name", o.id(), newID))
 		case has && after && !before:

@@ -68,7 +68,7 @@ func (b *builder) agent(e *cib.Element, w word) (*cib.Element, error) {
 func (b *builder) primitiveSections(s *scan, e *cib.Element) (*cib.Element, error) {
 	id := e.ID()
 	ops := operations{base: id, at: -1}
-	if s.more() && !s.is(primitiveWords...) {
+	if s.more() && !s.is(primitiveWords...) { // the keyword "params" may be left out before the first parameters
 		set, err := b.nvset(s, "instance_attributes", id, primitiveWords...)
 		if err != nil {
 			return nil, err
@@ -108,9 +108,9 @@ func (b *builder) primitiveSections(s *scan, e *cib.Element) (*cib.Element, erro
 
 // operations collects the op statements of one primitive.
 type operations struct {
-	base  string // the ids of the operations are made from this
-	at    int    // where the element goes among the children; -1 without one
-	attrs []string
+	base  string   // the ids of the operations are made from this
+	at    int      // the index of <operations> among the primitive's children; -1 before the first op
+	attrs []string // XML attribute names and values of <operations>
 	ops   []*cib.Element
 }
 
@@ -141,7 +141,7 @@ func (o *operations) header(b *builder, s *scan) error {
 	return nil
 }
 
-// op reads one operation: its name, attributes, and unknown ones as parameters.
+// op reads one operation: its name, and name=value pairs. Names that are not in opAttrs become parameters of the operation.
 func (o *operations) op(b *builder, s *scan) error {
 	name, err := s.need("the operation name")
 	if err != nil {
@@ -205,7 +205,7 @@ func (o *operations) set(b *builder, s *scan, w word) error {
 // printPrimitive writes a primitive or template.
 func printPrimitive(p *printer, e *cib.Element) []string {
 	head := p.keyword + " " + e.ID() + " " + agentName(e)
-	p.take(e.ID())
+	p.markUsed(e.ID())
 	parts := append([]string{head}, printDescription(e)...)
 	for _, c := range e.Children() {
 		switch c.Name() {
@@ -251,7 +251,7 @@ func printOperations(p *printer, e *cib.Element, base string) []string {
 	}
 	if id := e.ID(); id != "" {
 		parts = append(parts, "operations $id="+quote(id))
-		p.take(id)
+		p.markUsed(id)
 		base = id
 	}
 	for op := range e.Each("op") {
@@ -261,7 +261,7 @@ func printOperations(p *printer, e *cib.Element, base string) []string {
 				words = append(words, a.Name+"="+quote(a.Value))
 			}
 		}
-		if !p.made(base+"-"+op.Get("name")+"-"+op.Get("interval"), op.ID()) {
+		if !p.implies(base+"-"+op.Get("name")+"-"+op.Get("interval"), op.ID()) {
 			words = append(words, "id="+quote(op.ID()))
 		}
 		parts = append(parts, strings.Join(words, " "))

@@ -8,14 +8,16 @@ import (
 	"systole/crm/cib"
 )
 
-// This file reads and prints the resource sets of constraints, which are written with brackets.
+// This file reads and prints the resource sets of constraints. In "a b ( c d ) [ e f ]", a and b form a sequential set, ( )
+// encloses a set with sequential=false, and [ ] one that also has require-all=false. A constraint with few resources and no
+// brackets has the "simple form" instead, which names them in XML attributes.
 
 // oneSet is crmsh's word before a resource set that would otherwise be read as the simple form of a constraint.
 const oneSet = "_rsc_set_"
 
 // refs has the resources of a constraint: simple references, or sets.
 type refs struct {
-	simple []ref // when it is the simple form
+	simple []ref // set for the simple form
 	sets   []*cib.Element
 }
 
@@ -27,22 +29,22 @@ type ref struct {
 // setReader reads resource sets. attr is the attribute for the word after a colon: role, or action in order
 // constraints.
 type setReader struct {
-	b     *builder
-	base  string
-	attr  string
-	sets  []*cib.Element
-	words []ref
-	forms bool // brackets, set attributes or _rsc_set_ were seen
+	b         *builder
+	base      string // the prefix of generated set ids
+	attr      string
+	sets      []*cib.Element // the finished sets
+	words     []ref          // all resources read so far
+	needsSets bool           // brackets, set attributes or _rsc_set_ were seen
 
 	open       string // the open bracket, "" outside
-	openAt     word
-	sequential string
-	requireAll string
-	items      []ref
+	openAt     word   // where that bracket is, for errors
+	sequential string // as written for the current set: "true", "false" or ""
+	requireAll string // likewise
+	items      []ref  // the resources of the current set
 }
 
-// refs reads references until a word that is not one, or the closing brace. Up to simpleMax references are the simple form of a
-// constraint.
+// refs reads the resources of a constraint, up to a closing brace or a name=value option of the constraint. If there are at most
+// simpleMax resources and no set syntax, it returns the simple form.
 func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) {
 	r := setReader{b: b, base: base, attr: attr}
 	s.words = append(slices.Clone(s.words[:s.pos]), splitBrackets(s.words[s.pos:])...)
@@ -53,13 +55,13 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 		case s.is("}"), simpleMax == 0 && strings.HasSuffix(w.text, ":"): // this is a score, so the closing brace is missing
 			return r.finish(s, simpleMax)
 		case s.is(oneSet):
-			r.forms = true
+			r.needsSets = true
 		case s.is("(", "["):
 			if r.open != "" {
 				return refs{}, errorAt(w, "resource sets cannot be nested; close the previous set with %s", closing(r.open))
 			}
 			r.flush()
-			r.open, r.openAt, r.forms = w.text, w, true
+			r.open, r.openAt, r.needsSets = w.text, w, true
 		case s.is(")", "]"):
 			if closing(r.open) != w.text {
 				return refs{}, errorAt(w, "this closing bracket has no matching opening bracket")
@@ -74,7 +76,7 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 			if !ok {
 				return refs{}, errorAt(w, "%s must be true or false", name)
 			}
-			r.forms = true
+			r.needsSets = true
 			if name == "sequential" {
 				r.sequential = canonical
 			} else {
@@ -95,7 +97,7 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 	return r.finish(s, simpleMax)
 }
 
-// truth returns true or false for any spelling of them.
+// truth converts any spelling of a boolean to "true" or "false". ok is false if text is not a boolean.
 func truth(text string) (canonical string, ok bool) {
 	value, ok := cib.ParseBool(text)
 	return strconv.FormatBool(value), ok
@@ -184,12 +186,13 @@ func (r *setReader) flush() {
 	r.items, r.sequential, r.requireAll = nil, "", ""
 }
 
+// finish returns what was read: the simple form if that is possible, and otherwise the sets.
 func (r *setReader) finish(s *scan, simpleMax int) (refs, error) {
 	if r.open != "" {
 		return refs{}, errorAt(r.openAt, "the bracket is not closed; add %s", closing(r.open))
 	}
-	if !r.forms && len(r.words) <= simpleMax {
-		for _, set := range r.sets { // ids handed out for sets that are not made
+	if !r.needsSets && len(r.words) <= simpleMax {
+		for _, set := range r.sets { // these sets are discarded, so release their ids
 			delete(r.b.local, set.ID())
 		}
 		return refs{simple: r.words}, nil
@@ -204,17 +207,17 @@ func (r *setReader) finish(s *scan, simpleMax int) (refs, error) {
 // printRefs writes the sets of a constraint, so that refs reads them back.
 func printRefs(e *cib.Element, attr string, simpleMax int) string {
 	var words []string
-	plain, total := true, 0
-	joins, last := false, "" // whether a plain set was written just before, and its role
+	noBrackets, total := true, 0
+	afterBareSet, lastRole := false, "" // two sets in a row without brackets would be read as one, unless their roles differ
 	for set := range e.Each("resource_set") {
 		role := set.Get(attr)
 		items := printSetRefs(set, role)
 		total += len(items)
 		sequential, requireAll := set.Get("sequential") != "false", set.Get("require-all") != "false"
 		switch {
-		case sequential && requireAll && (!joins || last != role):
+		case sequential && requireAll && (!afterBareSet || lastRole != role):
 			words = append(words, items...)
-			joins, last = true, role
+			afterBareSet, lastRole = true, role
 			continue
 		case sequential && requireAll:
 			words = append(words, bracket("(", items, "sequential=true", ")")...)
@@ -225,9 +228,9 @@ func printRefs(e *cib.Element, attr string, simpleMax int) string {
 		default:
 			words = append(words, bracket("[", items, "", "]")...)
 		}
-		joins, plain = false, false
+		afterBareSet, noBrackets = false, false
 	}
-	if plain && total <= simpleMax {
+	if noBrackets && total <= simpleMax {
 		words = slices.Insert(words, 0, oneSet)
 	}
 	return strings.Join(words, " ")

@@ -10,18 +10,21 @@ import (
 	"systole/crm/cib"
 )
 
-// Edit replaces objects with a text that the user has edited. Objects in ids that the text no longer defines are deleted; all
-// others are created or changed, but an existing object must be in ids. The text may be XML, as Show prints it. It returns the notes of Delete.
+// Edit applies a text that the user has edited; ids are the objects that were shown in the editor. Those that the text no longer
+// defines are deleted. The text may create objects, but may not change an existing one outside ids. It may be statements or XML,
+// as Show prints them. The notes are those of [Draft.Delete].
 func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 	work := d.Clone()
-	read, selected := work.editText, map[string]bool{}
+	read := work.editText
+	selected := map[string]bool{}
 	for _, id := range ids {
 		selected[id] = true
 	}
 	if strings.HasPrefix(strings.TrimSpace(text), "<") {
 		read = work.editXML
 		for _, top := range d.section("resources") { // the XML of a resource shows all of the container that it is in
-			if all := slices.Collect(cib.All(top)); slices.ContainsFunc(all, func(e *cib.Element) bool { return selected[e.ID()] }) {
+			all := slices.Collect(cib.All(top))
+			if slices.ContainsFunc(all, func(e *cib.Element) bool { return selected[e.ID()] }) {
 				for _, e := range all {
 					selected[e.ID()] = e.ID() != ""
 				}
@@ -33,7 +36,9 @@ func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 		return nil, err
 	}
 	for _, o := range d.objects() {
-		if now, _ := work.find(o.id()); defined[o.id()] && !selected[o.id()] && now.elem != nil && !Equivalent(o.elem, now.elem) {
+		edited, exists := work.find(o.id())
+		outsideSelection := defined[o.id()] && !selected[o.id()]
+		if outsideSelection && exists && !Equivalent(o.elem, edited.elem) {
 			return nil, fmt.Errorf("%s %q already exists and is not one of the objects being edited; select it as well, or choose another id", o.kind.keyword, o.id())
 		}
 	}
@@ -92,7 +97,7 @@ func (d *Draft) editText(text string) (defined map[string]bool, _ error) {
 	return defined, d.Load(text, LoadUpdate)
 }
 
-// empty removes everything from a set of options.
+// empty removes a set of options, but remembers it in d.previous, so that redefined options keep their ids.
 func (d *Draft) empty(id string) {
 	if o, ok := d.find(id); ok && o.kind.isOptions() {
 		if d.previous == nil {
@@ -128,9 +133,8 @@ func xmlIDs(s Statement) []string {
 	return ids
 }
 
-// LoadXML loads a configuration in XML, a <cib> or a <configuration>. With LoadUpdate its objects are added to the
-// present ones or replace them. In the other modes it replaces the whole configuration, but the nodes stay if it has
-// none.
+// LoadXML loads a <cib> or a <configuration>. With LoadUpdate, its objects are added to the draft's or replace them. In the other
+// modes it replaces the whole configuration, except that the draft's nodes stay if the XML has none.
 func (d *Draft) LoadXML(root *cib.Element, mode LoadMode) error {
 	conf := root
 	if root.Name() == "cib" {
@@ -149,7 +153,7 @@ func (d *Draft) LoadXML(root *cib.Element, mode LoadMode) error {
 	}
 	work := d.Clone()
 	for _, section := range conf.Children() {
-		if k, ok := kindOf("", section.Name()); ok {
+		if k, ok := kindOf("", section.Name()); ok { // the fencing topology
 			o, _ := work.find(k.keyword)
 			work.put(k, o.at, section)
 			continue

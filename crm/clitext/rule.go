@@ -20,8 +20,7 @@ var (
 	valueTypes  = []string{"string", "integer", "number", "version"}
 )
 
-// rule reads `rule [$id=…|$id-ref=…] [$role=…] [score:] expression…` after the word rule. The id of the rule is made from
-// base.
+// rule reads `[$id=…|$id-ref=…] [$role=…] [score:] expression…` after the word rule. A generated id begins with base.
 func (b *builder) rule(s *scan, base string) (*cib.Element, error) {
 	e := cib.New("rule")
 	for {
@@ -123,14 +122,14 @@ func (b *builder) expression(s *scan, ruleID string) (*cib.Element, error) {
 		e = e.With("type", typ)
 	}
 	e = e.With("value", value.text)
-	if m := sourced.FindStringSubmatch(value.text); m != nil && !value.quoted {
+	if m := valueWithSource.FindStringSubmatch(value.text); m != nil && !value.quoted {
 		e = e.With("value", m[2]).With("value-source", m[1])
 	}
 	return e.With("id", id), nil
 }
 
-// sourced matches a value with its source, such as param{size} for a parameter of the resource.
-var sourced = regexp.MustCompile(`^(param|meta|literal)\{(.+)\}$`)
+// valueWithSource matches a value with its source, such as param{size} for a parameter of the resource.
+var valueWithSource = regexp.MustCompile(`^(param|meta|literal)\{(.+)\}$`)
 
 // dateExpression reads what follows the word date.
 func (b *builder) dateExpression(s *scan, id string) (*cib.Element, error) {
@@ -144,8 +143,9 @@ func (b *builder) dateExpression(s *scan, id string) (*cib.Element, error) {
 		if err != nil {
 			return nil, err
 		}
-		name, value := map[string]string{"lt": "end", "gt": "start"}[op.text], at.text
-		if n, v, ok := at.pair(); ok && n == name {
+		name := map[string]string{"lt": "end", "gt": "start"}[op.text]
+		value := at.text
+		if n, v, ok := at.pair(); ok && n == name { // "lt end=DATE" means "lt DATE"
 			value = v
 		}
 		return cib.New("date_expression", "operation", op.text, name, value, "id", id), nil
@@ -173,7 +173,7 @@ func (b *builder) inRange(s *scan, op word, id string) (*cib.Element, error) {
 		s.next()
 		e = e.With(name, value)
 	}
-	if len(e.AttrList()) == 1 {
+	if len(e.AttrList()) == 1 { // only "operation"
 		return nil, errorAt(op, "a range needs start=, end= or both; for example: date in start=2026-01-01 end=2026-02-01")
 	}
 	e = e.With("id", id)
@@ -192,7 +192,7 @@ func dateField(s *scan) (name string, ok bool) {
 	return name, ok && slices.Contains(dateFields, name)
 }
 
-// dateParts reads hours=9-16 weekdays=1-5…
+// dateParts reads date fields, such as hours=9-16 weekdays=1-5, into an element with the tag. op is for errors.
 func dateParts(s *scan, op word, tag string) (*cib.Element, error) {
 	e := cib.New(tag)
 	for {
@@ -239,14 +239,13 @@ func roleName(s string) string {
 	return s
 }
 
-// printRule writes a rule. It leaves out the score INFINITY, because the reader assumes that score for a rule without
-// one.
+// printRule prints a rule. It leaves out the score INFINITY, which is the parser's default.
 func printRule(p *printer, e *cib.Element, base string) string {
 	words := []string{"rule"}
 	if ref, ok := e.Lookup("id-ref"); ok {
 		return "rule $id-ref=" + quote(ref)
 	}
-	if !p.made(base+"-rule", e.ID()) {
+	if !p.implies(base+"-rule", e.ID()) {
 		words = append(words, "$id="+quote(e.ID()))
 	}
 	if role, ok := e.Lookup("role"); ok {

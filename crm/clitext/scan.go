@@ -13,7 +13,7 @@ type scan struct {
 
 func (s *scan) more() bool { return s.pos < len(s.words) }
 
-// peek returns the next word without taking it; at the end a word without text.
+// peek returns the next word without consuming it. At the end, it returns an empty word that matches no keyword.
 func (s *scan) peek() word {
 	if s.more() {
 		return s.words[s.pos]
@@ -76,7 +76,7 @@ func (s *scan) idOption() (w word, id string, ok bool) {
 	return word{}, "", false
 }
 
-// label takes a word that ends with a colon, without it.
+// label consumes the next word if it ends with a colon, such as "inf:", and returns its text without the colon.
 func (s *scan) label() (w word, text string, ok bool) {
 	w = s.peek()
 	if !s.more() || w.eq >= 0 || len(w.text) < 2 || !strings.HasSuffix(w.text, ":") {
@@ -86,7 +86,7 @@ func (s *scan) label() (w word, text string, ok bool) {
 	return w, strings.TrimSuffix(w.text, ":"), true
 }
 
-// fold returns the allowed word that is equal to s in upper or lower case.
+// fold returns the allowed word that equals s, ignoring case. If there is none, it returns s and false.
 func fold(s string, allowed ...string) (string, bool) {
 	for _, a := range allowed {
 		if strings.EqualFold(a, s) {

@@ -11,9 +11,8 @@ import (
 
 // This file finds the objects that the words after show, save, edit and filter select.
 
-// Select returns the ids of the selected objects. A term is an id, a pattern of ids, type:KIND, tag:TAG, related:ID, related:AGENT, or
-// changed, which compares with base. Terms may be joined with "and" or "or"; without a word between them, "or" is
-// meant.
+// Select returns the ids of the objects that the terms select. A term is an id, a glob pattern of ids, type:KIND, tag:TAG,
+// related:ID, related:AGENT, or "changed" (compared with the draft base). Terms are joined by "and" or "or"; the default is "or".
 func (d *Draft) Select(terms []string, base *Draft) ([]string, error) {
 	chosen, err := d.choose(terms, base)
 	if err != nil {
@@ -37,10 +36,10 @@ func (d *Draft) choose(terms []string, base *Draft) ([]object, error) {
 		return all, nil
 	}
 	chosen := map[*cib.Element]bool{}
-	and := false
+	intersect := false
 	for i, term := range terms {
 		if (term == "and" || term == "or") && i > 0 && i+1 < len(terms) {
-			and = term == "and"
+			intersect = term == "and"
 			continue
 		}
 		match, err := d.matcher(term, base)
@@ -48,13 +47,13 @@ func (d *Draft) choose(terms []string, base *Draft) ([]object, error) {
 			return nil, err
 		}
 		for _, o := range all {
-			if and {
+			if intersect {
 				chosen[o.elem] = chosen[o.elem] && match(o)
 			} else {
 				chosen[o.elem] = chosen[o.elem] || match(o)
 			}
 		}
-		and = false
+		intersect = false
 	}
 	return slices.DeleteFunc(all, func(o object) bool { return !chosen[o.elem] }), nil
 }
@@ -86,9 +85,9 @@ func (d *Draft) matcher(term string, base *Draft) (func(object) bool, error) {
 		}, nil
 	case kindName == "related" && IsPattern(arg):
 		ids, err := d.Select([]string{arg}, base)
-		return func(o object) bool { return slices.ContainsFunc(ids, func(id string) bool { return d.related(id)(o) }) }, err
+		return func(o object) bool { return slices.ContainsFunc(ids, func(id string) bool { return isRelated(o, id) }) }, err
 	case kindName == "related" && arg != "":
-		return d.related(arg), nil
+		return func(o object) bool { return isRelated(o, arg) }, nil
 	}
 	match := func(o object) bool { return Matches(term, o.id()) }
 	if len(d.named(term)) == 0 && !slices.ContainsFunc(d.objects(), match) {
@@ -109,14 +108,14 @@ func (d *Draft) named(id string) (found []object) {
 		d.tree.root.each(collect)
 		return found
 	}
-	other := d.tree.find(d.tree.root, id)
+	indexed := d.tree.find(d.tree.root, id) // nodes are not indexed; go through the sections to get the document order
 	for _, s := range d.tree.root.parts {
 		switch {
 		case s == nil:
 		case s.elem.Name() == "nodes":
 			s.each(collect)
-		case other != nil && (other == s || other.section == s.elem.Name()):
-			collect(other)
+		case indexed != nil && (indexed == s || indexed.section == s.elem.Name()):
+			collect(indexed)
 		}
 	}
 	return found
@@ -128,18 +127,17 @@ func (d *Draft) differs(o object) bool {
 	return !ok || old.kind.keyword != o.kind.keyword || !Equivalent(old.elem, o.elem)
 }
 
-// related selects a resource, everything that refers to it, and resources with the agent.
-func (d *Draft) related(arg string) func(object) bool {
-	return func(o object) bool {
-		if o.id() == arg && o.kind.keyword != "node" {
-			return true
-		}
-		if o.elem.Name() == "primitive" && (agentName(o.elem) == arg || o.elem.Get("type") == arg ||
-			strings.Join([]string{o.elem.Get("class"), o.elem.Get("provider"), o.elem.Get("type")}, ":") == arg) {
-			return true
-		}
-		return refersTo(o.elem, arg)
+// isRelated reports whether o is the object with the id arg, refers to that object, or is a primitive with the agent arg.
+func isRelated(o object, arg string) bool {
+	if o.id() == arg && o.kind.keyword != "node" {
+		return true
 	}
+	e := o.elem
+	fullAgent := e.Get("class") + ":" + e.Get("provider") + ":" + e.Get("type")
+	if e.Name() == "primitive" && (arg == agentName(e) || arg == e.Get("type") || arg == fullAgent) {
+		return true
+	}
+	return refersTo(e, arg)
 }
 
 // Matches reports whether an id is the word, or fits it as a pattern with *, ? or [ ].

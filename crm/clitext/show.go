@@ -27,8 +27,8 @@ type ShowOptions struct {
 	DocumentOrder bool
 }
 
-// Show prints the selected objects (see [Draft.Select]); all if the selection is empty. Each statement ends with a line
-// end.
+// Show prints the objects that selection selects (see [Draft.Select], also for base), or all if it is empty. The selection may
+// begin with "xml", and may contain "obscure:PATTERN" to mask the values whose names match.
 func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, error) {
 	var terms []string
 	for _, t := range selection {
@@ -53,17 +53,17 @@ func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, 
 		slices.SortStableFunc(chosen, shownOrder)
 	}
 	var b strings.Builder
-	var inside []*cib.Element // containers printed as XML, which already have their members
+	var xmlContainers []*cib.Element // containers printed as XML, which already have their members
 	texts := make([]string, len(chosen))
 	for i, o := range chosen {
 		text, asXML := d.text(o, opt.Secrets)
 		if asXML && isContainer(o.elem.Name()) {
-			inside = append(inside, o.elem)
+			xmlContainers = append(xmlContainers, o.elem)
 		}
 		texts[i] = text + "\n"
 	}
 	for i, o := range chosen {
-		if !slices.ContainsFunc(inside, func(c *cib.Element) bool { return c != o.elem && holds(c, o.elem) }) {
+		if !slices.ContainsFunc(xmlContainers, func(c *cib.Element) bool { return c != o.elem && holds(c, o.elem) }) {
 			b.WriteString(texts[i])
 		}
 	}
@@ -108,7 +108,7 @@ func (d *Draft) showXML(chosen []object, opt ShowOptions) string {
 				kept = append(kept, opt.Secrets.Mask(e))
 			}
 		}
-		if len(kept) > 0 || slices.Index(sectionOrder, section.Name()) < 4 {
+		if len(kept) > 0 || !isOptional(section.Name()) {
 			sections = append(sections, section.WithChildren(kept...))
 		}
 	}
@@ -116,13 +116,13 @@ func (d *Draft) showXML(chosen []object, opt ShowOptions) string {
 	return `<?xml version="1.0" ?>` + "\n" + root.String() + "\n"
 }
 
-// holds reports whether a resource is in a container, also inside another container.
+// holds reports whether resource e is in the container, directly or in a nested container.
 func holds(container, e *cib.Element) bool {
 	return slices.ContainsFunc(container.Children(), func(c *cib.Element) bool { return c == e || isContainer(c.Name()) && holds(c, e) })
 }
 
-// withNamed returns the secrets, and the pairs whose name in lower case matches a pattern. References to values that are
-// kept elsewhere are left out.
+// withNamed returns a copy of secrets that also has the nvpairs whose lower-case name matches glob. It skips values that are only
+// references to a secret stored elsewhere.
 func withNamed(secrets redact.Secrets, configuration *cib.Element, glob string) redact.Secrets {
 	all := redact.Secrets{}
 	maps.Copy(all, secrets)

@@ -7,20 +7,23 @@ import (
 	"systole/crm/cib"
 )
 
-// addedLevels merges the fencing levels of statement s, already parsed as read, into the topology old. They replace the
-// levels of the targets that the statement names; other targets keep theirs.
-func (d *Draft) addedLevels(k kind, s Statement, old, read *cib.Element) (*cib.Element, error) {
-	named := func(level *cib.Element) bool {
-		return level.Name() == "fencing-level" && slices.ContainsFunc(withoutComments(read).Children(), func(l *cib.Element) bool { return d.sameTarget(l, level) })
+// addedLevels merges the fencing levels of statement s into the topology old; parsed is the result of parsing s. The new levels
+// replace those of the targets that the statement names. Other targets keep their levels.
+func (d *Draft) addedLevels(k kind, s Statement, old, parsed *cib.Element) (*cib.Element, error) {
+	newLevels := withoutComments(parsed).Children()
+	isReplaced := func(level *cib.Element) bool {
+		hasSameTarget := func(l *cib.Element) bool { return d.sameTarget(l, level) }
+		return level.Name() == "fencing-level" && slices.ContainsFunc(newLevels, hasSameTarget)
 	}
-	others := slices.DeleteFunc(slices.Clone(old.Children()), named)
-	replaced := old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(l *cib.Element) bool { return !named(l) })...)
-	e, err := d.build(k, s, replaced) // again, so that it takes no id of the other levels
+	others := slices.DeleteFunc(slices.Clone(old.Children()), isReplaced)
+	replaced := old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(l *cib.Element) bool { return !isReplaced(l) })...)
+	e, err := d.build(k, s, replaced) // parse again, this time reusing only the ids of the replaced levels
 	if err != nil {
 		return nil, err
 	}
-	if e = withoutComments(e); !Equivalent(replaced, e) {
-		at := slices.IndexFunc(old.Children(), named)
+	e = withoutComments(e)
+	if !Equivalent(replaced, e) {
+		at := slices.IndexFunc(old.Children(), isReplaced)
 		if at < 0 {
 			at = len(others)
 		}
@@ -29,7 +32,8 @@ func (d *Draft) addedLevels(k kind, s Statement, old, read *cib.Element) (*cib.E
 	return commented(old, s.comments), nil
 }
 
-// sameTarget reports whether two fencing levels are for the same nodes. The case of a name matters only if it tells two nodes apart.
+// sameTarget reports whether two fencing levels are for the same nodes. Names are compared ignoring case, unless both exist as
+// nodes.
 func (d *Draft) sameTarget(a, b *cib.Element) bool {
 	for _, name := range []string{"target-pattern", "target-attribute", "target-value"} {
 		if a.Get(name) != b.Get(name) {

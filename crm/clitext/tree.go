@@ -14,20 +14,20 @@ type tree struct {
 	root *branch
 	// byID has the objects by id, except for nodes: a resource may have the name of a node.
 	byID map[string]*branch
-	// several holds the ids that more than one object has had. They are searched for in document order, not in byID.
+	// several holds the ids that more than one object has had. For these, find searches the tree instead of trusting byID.
 	several map[string]bool
-	// lastOwner is the object in which part last found an id. It is tried first, since references tend to go to one object.
+	// lastOwner is the object in which [tree.part] last found an id. It is searched first, since references often repeat.
 	lastOwner *branch
 }
 
 // branch is a node of the tree: an object, or the configuration, a section or a container.
 type branch struct {
-	elem    *cib.Element // if stale is set, its children are out of date
-	stale   bool
-	section string    // the section that the object is in; "" for a section itself
-	in      *branch   // the parent
-	at      int       // the index in the parent's parts
-	parts   []*branch // the children, if objects are among them; nil in the place of one that was removed
+	elem    *cib.Element // the branch's element, as last built
+	stale   bool         // parts have changed, so elem's children are out of date
+	section string       // the section that the object is in; "" for a section itself
+	parent  *branch      // nil for the root
+	at      int          // the index in the parent's parts
+	parts   []*branch    // the children, if holdsObjects is true; a removed child leaves a nil
 }
 
 func newTree(conf *cib.Element) *tree {
@@ -36,7 +36,7 @@ func newTree(conf *cib.Element) *tree {
 	return t
 }
 
-// fill makes a branch from an element.
+// fill sets b's element to e, builds the branches below it, and adds them to the index.
 func (t *tree) fill(b *branch, e *cib.Element) {
 	b.elem, b.stale, b.parts = e, false, nil
 	if id := b.id(); id != "" {
@@ -50,21 +50,22 @@ func (t *tree) fill(b *branch, e *cib.Element) {
 	}
 	b.parts = make([]*branch, 0, len(e.Children()))
 	for _, c := range e.Children() {
-		t.fill(b.grow(), c)
+		t.fill(b.addPart(), c)
 	}
 }
 
-// grow adds an empty part at the end.
-func (b *branch) grow() *branch {
-	part := &branch{in: b, at: len(b.parts), section: b.section}
-	if b.in != nil && b.section == "" {
+// addPart appends an empty child to the branch, and returns it.
+func (b *branch) addPart() *branch {
+	part := &branch{parent: b, at: len(b.parts), section: b.section}
+	if b.parent != nil && b.section == "" {
 		part.section = b.elem.Name()
 	}
 	b.parts = append(b.parts, part)
 	return part
 }
 
-// holdsObjects reports whether the children of a branch change one by one.
+// holdsObjects reports whether the branch's children are branches themselves. That is so for the root, for sections, and for
+// groups, clones and bundles. The fencing topology is a section, but counts as a single object.
 func (b *branch) holdsObjects() bool {
 	if b.section == "" {
 		return b.elem.Name() != "fencing-topology"
@@ -77,12 +78,12 @@ func (b *branch) isObject() bool {
 	if b.section == "" {
 		return b.elem.Name() == "fencing-topology"
 	}
-	return b.elem.Name() != "#comment" && (b.in.section == "" || cib.IsResource(b.elem.Name()))
+	return b.elem.Name() != "#comment" && (b.parent.section == "" || cib.IsResource(b.elem.Name()))
 }
 
 func (b *branch) isNode() bool { return b.elem.Name() == "node" && b.section != "resources" }
 
-// id returns the id by which the index knows a branch, "" if it does not.
+// id returns the branch's key in tree.byID, or "" if the branch is not indexed.
 func (b *branch) id() string {
 	switch {
 	case !b.isObject() || b.isNode():
@@ -96,13 +97,13 @@ func (b *branch) id() string {
 // object returns the object that the branch holds. isObject must be true.
 func (b *branch) object() object {
 	o := object{kind: kindIn(b.section, b.elem.Name()), elem: b.element(), at: b}
-	if b.in.section != "" {
-		o.in = b.in.elem
+	if b.parent.section != "" {
+		o.in = b.parent.elem
 	}
 	return o
 }
 
-// element returns the branch as it is now.
+// element returns the branch's current element, rebuilding it if it is stale.
 func (b *branch) element() *cib.Element {
 	if b.stale {
 		b.parts = slices.DeleteFunc(b.parts, func(p *branch) bool { return p == nil })
@@ -117,45 +118,45 @@ func (b *branch) element() *cib.Element {
 
 // changed marks all ancestors of the branch as stale.
 func (b *branch) changed() {
-	for up := b.in; up != nil && !up.stale; up = up.in {
+	for up := b.parent; up != nil && !up.stale; up = up.parent {
 		up.stale = true
 	}
 }
 
-// set puts another element into the place of a branch.
+// set replaces the element of a branch.
 func (t *tree) set(b *branch, e *cib.Element) {
 	t.forget(b)
 	t.fill(b, e)
 	b.changed()
 }
 
-// insert puts elements into a branch before the part at a place, or at the end if that is -1.
-func (t *tree) insert(in *branch, at int, elems ...*cib.Element) {
+// insert adds elements to parent, before the child with the index at, or at the end if at is -1.
+func (t *tree) insert(parent *branch, at int, elems ...*cib.Element) {
 	switch {
 	case len(elems) == 0:
 		return
 	case at < 0:
-		at = len(in.parts)
+		at = len(parent.parts)
 	}
-	after := slices.Clone(in.parts[at:])
-	in.parts = in.parts[:at]
+	after := slices.Clone(parent.parts[at:])
+	parent.parts = parent.parts[:at]
 	for _, e := range elems {
-		b := in.grow()
+		b := parent.addPart()
 		t.fill(b, e)
 		b.changed()
 	}
 	for _, b := range after {
 		if b != nil {
-			b.at = len(in.parts)
+			b.at = len(parent.parts)
 		}
-		in.parts = append(in.parts, b)
+		parent.parts = append(parent.parts, b)
 	}
 }
 
-// cut removes a branch. Its place stays free until the next element is made.
+// cut removes a branch. It leaves a nil in the parent's parts, so that indexes stay valid until the parent is rebuilt.
 func (t *tree) cut(b *branch) {
 	t.forget(b)
-	b.in.parts[b.at] = nil
+	b.parent.parts[b.at] = nil
 	b.changed()
 }
 
@@ -177,7 +178,10 @@ func (t *tree) forget(b *branch) {
 // each calls f with all objects below a branch, in document order, members before their container, until it returns false.
 func (b *branch) each(f func(*branch) bool) bool {
 	for _, p := range b.parts {
-		if p != nil && !(p.each(f) && (!p.isObject() || f(p))) {
+		if p == nil {
+			continue
+		}
+		if !p.each(f) || p.isObject() && !f(p) {
 			return false
 		}
 	}
@@ -194,7 +198,8 @@ func (t *tree) section(name string) *branch {
 	return nil
 }
 
-// find returns the first object with the id, below the root or in a section. Load asks for every id of a text, so it must be quick.
+// find returns the first object with the id in below, which is the root or a section. Load calls it for every id, so it uses the
+// index.
 func (t *tree) find(below *branch, id string) (found *branch) {
 	if !t.several[id] {
 		if b := t.byID[id]; b != nil && (below == t.root || b.section == below.elem.Name()) {
@@ -211,7 +216,7 @@ func (t *tree) find(below *branch, id string) (found *branch) {
 	return found
 }
 
-// part returns the element with the id: an object, or a part of one.
+// part returns the element with the id, which may be an object or an element inside one, such as an attribute set.
 func (t *tree) part(id string) *cib.Element {
 	if b := t.find(t.root, id); b != nil {
 		return b.element()

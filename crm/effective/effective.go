@@ -19,8 +19,8 @@ import (
 	"systole/resources"
 )
 
-// View is a configuration at one moment. It notes in RecheckBy when one of the answers that it gave may change. It builds its
-// indexes when they are first needed, so it belongs to one goroutine.
+// View answers questions about a configuration at the time Now. Rules can depend on the time, so it records in RecheckBy when an
+// answer that it gave may change. It builds its indexes on first use, so it is not safe for concurrent use.
 type View struct {
 	*rules.Sets
 	Config *model.Config
@@ -46,15 +46,16 @@ func OnlySets(configuration *cib.Element, now time.Time) *View {
 	return &View{Sets: rules.NewSets(configuration), Config: &model.Config{}, Now: now}
 }
 
-// Follow moves the view to another version of the CIB and another moment, if that version has the same configuration. Otherwise,
-// and if v is nil, it makes a new view. The result same says that all earlier answers still hold, except those about nodes.
+// Follow returns a view of a newer CIB at the time now. If the configuration section is unchanged, it updates v and returns it;
+// otherwise, or if v is nil, it makes a new view. same is true if all earlier answers still hold, except those about nodes.
 func (v *View) Follow(root *cib.Element, now time.Time) (next *View, same bool) {
 	if v == nil || v.root.Child("configuration") != root.Child("configuration") {
 		next = Read(root, now)
 		next.root = root // not the upgraded copy of an outdated document
 		return next, false
 	}
-	same = now.Unix() >= v.Now.Unix() && (v.RecheckBy.IsZero() || now.Before(v.RecheckBy))
+	clockWentBack := now.Unix() < v.Now.Unix()
+	same = !clockWentBack && (v.RecheckBy.IsZero() || now.Before(v.RecheckBy))
 	if !same {
 		v.RecheckBy = time.Time{}
 	}
@@ -67,14 +68,14 @@ func (v *View) Options() options.Options {
 	return options.Read(v.Config.Source.Child("configuration"), v.Now)
 }
 
-// Resource is a configured resource in its place.
+// Resource is a configured resource together with the resources that contain it.
 type Resource struct {
 	*model.Resource
 	// Within are the group, clone or bundle around it, the innermost first.
 	Within []*model.Resource
 }
 
-// Agent returns that of a primitive.
+// Agent returns the resource agent of a primitive.
 func (r Resource) Agent() resources.AgentID {
 	return resources.AgentID{Class: resources.Class(r.Class), Provider: r.Provider, Type: r.Type}
 }
@@ -131,7 +132,7 @@ func (v *View) values(sets []*cib.Element, on Attributes) map[string]string {
 	return values
 }
 
-// Facts returns what rules may know about a node.
+// Facts returns the facts for evaluating rules on the node that has the attributes on; nil means no particular node.
 func (v *View) Facts(on Attributes) rules.Facts {
 	facts := rules.Facts{Now: v.Now, Sets: v.Sets}
 	if on != nil {
@@ -140,7 +141,7 @@ func (v *View) Facts(on Attributes) rules.Facts {
 	return facts
 }
 
-// Lookup lets a rule ask for values.
+// Lookup wraps a map in the kind of function that [rules.Facts] needs.
 func Lookup(values map[string]string) func(string) (string, bool) {
 	return func(name string) (string, bool) {
 		v, ok := values[name]

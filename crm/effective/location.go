@@ -28,19 +28,19 @@ func (v *View) Named(name string) []*model.Resource {
 	return out
 }
 
-// indexNames fills v.named: each id and template maps to its resource, or to the clone or bundle around that.
-func (v *View) indexNames(list []*model.Resource, around *model.Resource) {
+// indexNames fills v.named: each id and template maps to its resource, or to the enclosing clone or bundle (nil if none).
+func (v *View) indexNames(list []*model.Resource, enclosing *model.Resource) {
 	for _, r := range list {
-		meant := cmp.Or(around, r)
+		target := cmp.Or(enclosing, r)
 		for _, name := range [...]string{r.ID, r.Template} {
-			if name != "" && (around == nil || !slices.Contains(v.named[name], meant)) {
-				v.named[name] = append(v.named[name], meant)
+			if name != "" && (enclosing == nil || !slices.Contains(v.named[name], target)) {
+				v.named[name] = append(v.named[name], target)
 			}
 		}
-		if r.Kind == model.Group {
-			meant = around
+		if r.Kind == model.Group { // unlike a clone, a group does not stand in for its members
+			target = enclosing
 		}
-		v.indexNames(r.Members, meant)
+		v.indexNames(r.Members, target)
 	}
 }
 
@@ -50,20 +50,22 @@ func (v *View) InEffect(e *cib.Element) bool {
 	return lifetime == nil || v.Holds(rules.EvalAll(lifetime, v.Facts(nil)))
 }
 
-// Subject holds the details with which a location constraint selects one resource.
+// Subject holds what a location constraint says about one of the resources that it selects: the role, and pattern matches.
 type Subject struct {
 	Role string
-	// Matches are what a pattern found in the resource's id, and its groups.
+	// Matches are the match of rsc-pattern in the resource's id and its capture groups, for %0 to %9.
 	Matches []string
 }
 
-// Points calls put for each score that a location constraint gives a subject on a node. holds evaluates one of its rules.
+// Points calls put with each score that location constraint l gives a resource on a node, whose attributes are on. A score comes
+// from the constraint itself, or from each rule for which holds is true. A rule may take it from a node attribute.
 func (v *View) Points(l *model.Location, s Subject, node string, on Attributes, holds func(rule *cib.Element) bool, put func(score.Score, Role)) {
 	if len(l.Rules) == 0 && strings.EqualFold(node, l.Node) {
 		put(score.ParseOr(l.Score, 0), ParseRole(s.Role))
 	}
 	for _, rule := range l.Rules {
-		if rule = v.Resolve(rule); !holds(rule) {
+		rule = v.Resolve(rule)
+		if !holds(rule) {
 			continue
 		}
 		role, name := ParseRole(cmp.Or(rule.Get("role"), s.Role)), rule.Get("score-attribute")
@@ -85,44 +87,45 @@ type Ban struct {
 	Node string
 	// Constraint is the id of the constraint, and Resource that of the resource which it names.
 	Constraint, Resource string
-	// Alone says that the constraint is about no other primitive.
+	// Alone is true if the constraint affects no other primitive than the one that was passed to Bans.
 	Alone bool
 }
 
-// Bans finds the bans of a resource, and of the group or clone that it is in, on these nodes.
-// Those of a drill do not count, because they lapse in a failover.
+// Bans finds the bans of a resource, and of the group or clone that it is in, on these nodes. It leaves out the bans made by "crm
+// cluster drill" (a failover test), because they lapse in a failover.
 func (v *View) Bans(r Resource, nodes []Attributes) (bans []Ban) {
-	line := append([]*model.Resource{r.Resource}, r.Within...)
+	lineage := append([]*model.Resource{r.Resource}, r.Within...)
 	for _, c := range v.Config.Constraints {
 		l, ok := c.(*model.Location)
 		if !ok || !v.InEffect(l.Source) || model.ByDrill(l.Source) {
 			continue
 		}
-		primitives, found := 0, len(bans)
-		v.subjects(l, func(about *model.Resource, s Subject) {
-			Any([]*model.Resource{about}, func(m *model.Resource) bool {
+		otherPrimitives, firstNew := 0, len(bans)
+		v.subjects(l, func(selected *model.Resource, s Subject) {
+			Any([]*model.Resource{selected}, func(m *model.Resource) bool { // never true, so it visits all descendants
 				if m.Kind == model.Primitive && m != r.Resource {
-					primitives++
+					otherPrimitives++
 				}
 				return false
 			})
-			i := slices.Index(line, about)
+			i := slices.Index(lineage, selected)
 			if i < 0 {
 				return
 			}
-			named := Resource{about, line[i+1:]}
+			named := Resource{selected, lineage[i+1:]}
 			for _, on := range nodes {
 				facts := v.Facts(on)
 				facts.Submatches, facts.Meta, facts.Param = s.Matches, Lookup(v.Meta(named)), Lookup(v.Params(named, on))
-				v.Points(l, s, on["#uname"], on, func(rule *cib.Element) bool { return v.Holds(rules.Eval(rule, facts)) }, func(points score.Score, role Role) {
+				holds := func(rule *cib.Element) bool { return v.Holds(rules.Eval(rule, facts)) }
+				v.Points(l, s, on["#uname"], on, holds, func(points score.Score, role Role) {
 					if points <= score.MinusInfinity && role != RolePromoted {
-						bans = append(bans, Ban{Node: on["#uname"], Constraint: l.ID, Resource: about.ID})
+						bans = append(bans, Ban{Node: on["#uname"], Constraint: l.ID, Resource: selected.ID})
 					}
 				})
 			}
 		})
-		for i := found; i < len(bans); i++ {
-			bans[i].Alone = primitives == 0
+		for i := firstNew; i < len(bans); i++ {
+			bans[i].Alone = otherPrimitives == 0
 		}
 	}
 	return bans

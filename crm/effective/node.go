@@ -22,26 +22,26 @@ type Node struct {
 // such as #uname are added. cluster is the property cluster-name.
 func (v *View) Describe(n Node, cluster string) (attributes Attributes, utilization map[string]string) {
 	attributes = Attributes{"#uname": n.Name, "#id": n.ID, "#kind": n.Kind, "#is_dc": strconv.FormatBool(n.ID != "" && n.ID == v.root.Get("dc-uuid"))}
-	own, utilization := map[string]string{}, map[string]string{}
+	custom, utilization := map[string]string{}, map[string]string{}
 	transient := n.State.Child("transient_attributes")
 	for set := range transient.Each("instance_attributes") {
-		v.Pairs(own, set)
+		v.Pairs(custom, set)
 	}
 	for set := range transient.Each("utilization") {
 		v.Pairs(utilization, set)
 	}
 	for i := range v.Config.Nodes {
 		if c := &v.Config.Nodes[i]; c.Name == n.Name {
-			v.Collect(own, c.Attributes, v.Facts(attributes))
+			v.Collect(custom, c.Attributes, v.Facts(attributes))
 			v.Collect(utilization, c.Utilization, v.Facts(attributes))
 			break
 		}
 	}
-	maps.Copy(attributes, own)
+	maps.Copy(attributes, custom)
 	if cluster != "" {
 		attributes["#cluster-name"], attributes["#site-name"] = cluster, cluster
 	}
-	if site, set := own["site-name"]; set {
+	if site, set := custom["site-name"]; set {
 		attributes["#site-name"] = site
 	}
 	return attributes, utilization

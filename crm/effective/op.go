@@ -15,13 +15,15 @@ import (
 type Op struct {
 	// Config is the op element used, nil when the operation is not configured.
 	Config *model.Op
-	// Values are the meta attributes with interval, timeout and start-delay in milliseconds, as they go into the graph.
+	// Values are the meta attributes, as the transition graph carries them: interval, timeout and start-delay are in
+	// milliseconds.
 	Values map[string]string
 
-	timeoutIsSet bool
+	timeoutIsSet bool // false if the timeout is the built-in default
 }
 
-// Op returns the settings of an operation. If notify is set and the task is not configured, those of "notify" apply.
+// Op returns the settings of operation task (such as "start") of resource c. If notify is set and the task is not configured, the
+// settings of the "notify" operation apply.
 func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify bool) Op {
 	op := Op{Config: FindOp(c, task, intervalMillis, true)}
 	if op.Config == nil && notify {
@@ -36,7 +38,7 @@ func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify 
 	return op
 }
 
-// Timeout returns the time that the operation has.
+// Timeout returns how long the operation may run.
 func (op Op) Timeout() time.Duration {
 	return time.Duration(Number(op.Values["timeout"])) * time.Millisecond
 }
@@ -44,7 +46,8 @@ func (op Op) Timeout() time.Duration {
 // defaultMaxStartTime is enough for the crash recovery of a large database.
 const defaultMaxStartTime = time.Hour
 
-// stockUnitTimeout counts as not set: the vip template and pcs write it for every unit, to outlast systemd's own 90 s.
+// stockUnitTimeout is the start timeout that the vip template and pcs write for every systemd unit, to outlast systemd's own 90
+// s. Since the user did not choose it, MaxStartTime treats it as not set.
 const stockUnitTimeout = 100 * time.Second
 
 // MaxStartTime returns how long the start of a primitive may take while it shows progress; 0 if its timeout is the limit.
@@ -53,7 +56,8 @@ func (v *View) MaxStartTime(r Resource) time.Duration {
 		limit, _ := isotime.ParseInterval(text) // validation has warned
 		return limit
 	}
-	clone, _ := v.Cloned(r) // the promotion of another instance may be waiting for the start
+	// There is no extra time if the user chose a timeout, or in a promotable clone, where a promotion may wait for this start.
+	clone, _ := v.Cloned(r)
 	start := v.Op(r.Resource, string(resources.ActionStart), 0, false)
 	isStock := r.Agent().Class == resources.ClassSystemd && start.Timeout() == stockUnitTimeout
 	if clone.Promotable || start.timeoutIsSet && !isStock {
@@ -94,27 +98,34 @@ func intervalOf(op *model.Op) uint32 {
 
 func enabled(op *model.Op) bool { return TruthOr(op.Source.Get("enabled"), true) }
 
-// opValues returns the attributes of the op element, then its meta_attributes, then the defaults of all operations.
+// isRecurringMonitor reports whether op is an enabled monitor with an interval.
+func isRecurringMonitor(op *model.Op) bool {
+	return op.Name == string(resources.ActionMonitor) && intervalOf(op) > 0 && enabled(op)
+}
+
+// opValues merges an operation's settings. By precedence: the <op>'s attributes, its meta_attributes, then op_defaults.
 func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMillis uint32) (values map[string]string, timeoutIsSet bool) {
 	values = map[string]string{}
 	facts := rules.Facts{
 		Now: v.Now, Agent: &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type},
 		Op: &rules.Op{Name: task, Interval: time.Duration(intervalMillis) * time.Millisecond},
 	}
+	isProbe := task == string(resources.ActionMonitor) && intervalMillis == 0 // a one-time monitor
 	if op != nil {
 		for _, a := range op.Source.Attrs() {
 			values[a.Name] = a.Value
 		}
 		delete(values, "id")
 		v.Collect(values, model.Sets(op.Source, "meta_attributes"), facts)
-	} else if probe := mostFrequentMonitor(c); task == string(resources.ActionMonitor) && intervalMillis == 0 && probe != nil {
-		if timeout := probe.Source.Get("timeout"); timeout != "" {
+	} else if monitor := mostFrequentMonitor(c); isProbe && monitor != nil {
+		if timeout := monitor.Source.Get("timeout"); timeout != "" {
 			values["timeout"] = timeout
 		}
 	}
 	v.Collect(values, v.Config.OpDefaults, facts)
 
-	if c.Class == "stonith" && intervalMillis == 0 && (task == string(resources.ActionStart) || task == string(resources.ActionMonitor)) {
+	isStart := task == string(resources.ActionStart) && intervalMillis == 0
+	if c.Class == "stonith" && (isStart || isProbe) {
 		if timeout := v.values(c.Params, nil)["pcmk_monitor_timeout"]; timeout != "" {
 			values["timeout"] = timeout
 		}
@@ -137,15 +148,15 @@ func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMi
 func mostFrequentMonitor(c *model.Resource) (found *model.Op) {
 	for i := range c.Ops {
 		op := &c.Ops[i]
-		if ms := intervalOf(op); op.Name == string(resources.ActionMonitor) && ms > 0 && enabled(op) && (found == nil || ms < intervalOf(found)) {
+		if isRecurringMonitor(op) && (found == nil || intervalOf(op) < intervalOf(found)) {
 			found = op
 		}
 	}
 	return found
 }
 
-// startDelay puts the delay before an operation into milliseconds. With an origin it is the time until the next
-// moment that lies a whole number of intervals from there.
+// startDelay converts values["start-delay"] to milliseconds. If only interval-origin is set, it computes the delay that aligns
+// the operation with that origin: with origin 02:00 and interval 24h, the time until it is next 02:00.
 func (v *View) startDelay(values map[string]string, interval int64) {
 	if text, set := values["start-delay"]; set {
 		delay, _ := Millis(text)
@@ -165,9 +176,9 @@ func (v *View) startDelay(values map[string]string, interval int64) {
 func promotedMonitorOnFail(c *model.Resource) (text string) {
 	for i := range c.Ops {
 		op := &c.Ops[i]
-		watches := op.Name == string(resources.ActionMonitor) && intervalOf(op) > 0 && enabled(op) && ParseRole(op.Source.Get("role")) == RolePromoted
-		if own := op.Source.Get("on-fail"); watches && own != "" && !strings.EqualFold(own, "demote") {
-			text = own
+		monitorsPromoted := isRecurringMonitor(op) && ParseRole(op.Source.Get("role")) == RolePromoted
+		if onFail := op.Source.Get("on-fail"); monitorsPromoted && onFail != "" && !strings.EqualFold(onFail, "demote") {
+			text = onFail
 		}
 	}
 	return text

@@ -8,16 +8,18 @@ import (
 	"systole/crm/options"
 )
 
-// This file is for those who edit or check a configuration: it says where a value comes from, and which values there can be.
+// This file serves the tools that edit or check a configuration. It finds where a value is set, and which values a setting can
+// have. A "tier" is a list of attribute sets of equal precedence, such as a resource's own sets, or those of its group.
 
-// Origin finds the pair that gives a name its value on a node, among the sets with this tag of an element and of its template.
-// Both results are nil if there is none. The set is the one that an id-ref leads to.
+// Origin returns the nvpair that gives name its value on the node with the attributes on, and the set that holds the pair, after
+// following id-refs. It searches the sets with this tag of owner and of its template. It returns nils if name is not set.
 func (v *View) Origin(owner *cib.Element, tag, name string, on Attributes) (set, pair *cib.Element) {
 	facts := v.Facts(on)
 	if r, ok := v.Resource(owner.ID()); ok && tag == "meta_attributes" {
 		facts = v.metaFacts(r.Resource)
 	}
-	tiers := [][]*cib.Element{append(model.Sets(v.Config.Templates[owner.Get("template")], tag), model.Sets(owner, tag)...)}
+	templateSets := model.Sets(v.Config.Templates[owner.Get("template")], tag)
+	tiers := [][]*cib.Element{append(templateSets, model.Sets(owner, tag)...)}
 	if tag == "cluster_property_set" {
 		tiers = options.Tiers(v.Sets, owner)
 	}
@@ -49,7 +51,7 @@ func (v *View) Possible(tiers ...[]*cib.Element) map[string][]string {
 				if !settled[name] && !slices.Contains(possible[name], value) {
 					possible[name] = append(possible[name], value)
 				}
-				settled[name] = settled[name] || set.Child("rule") == nil
+				settled[name] = settled[name] || set.Child("rule") == nil // a set without a rule hides all later values
 			}
 		}
 	}

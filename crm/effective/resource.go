@@ -9,7 +9,7 @@ import (
 	"systole/crm/rules"
 )
 
-// Params returns the parameters that a resource's agent gets on a node: the resource's own, then those of what it is in.
+// Params returns the parameters that a resource's agent gets on a node: its own, then those of its group, clone or bundle.
 func (v *View) Params(r Resource, on Attributes) map[string]string {
 	values := v.values(r.Params, on)
 	for _, outer := range r.Within {
@@ -46,8 +46,8 @@ func InMaintenance(attributes map[string]string) bool {
 	return TruthOr(attributes["maintenance"], false)
 }
 
-// Inherit is [View.Meta] for a caller who has the meta attributes of the parent already: the resource's own, then its parent's,
-// then the defaults. What the element itself says, such as its id and agent, counts as its own and is not inherited.
+// Inherit is like [View.Meta], for a caller that has the parent's meta attributes already. By precedence, it merges c's XML
+// attributes (such as id and type), c's meta attributes, ofParent without the parent's XML attributes, and rsc_defaults.
 func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) map[string]string {
 	meta := map[string]string{}
 	for _, a := range c.Source.Attrs() {
@@ -76,8 +76,8 @@ func (v *View) metaFacts(c *model.Resource) rules.Facts {
 // TargetRole returns the role that meta attributes ask for, RoleUnknown if they ask for none.
 func TargetRole(meta map[string]string) Role { return ParseRole(meta["target-role"]) }
 
-// Guest returns the meta attributes as written in a resource or its template, for reading remote-node and related ones. It
-// ignores rules, because the nodes must be known before rules can be evaluated.
+// Guest returns the meta attributes as written in a resource or its template. It serves to read remote-node and the other
+// settings of a guest node. It ignores rules, because the nodes must be known before rules can be evaluated.
 func Guest(c *model.Resource) map[string]string {
 	own := map[string]string{}
 	for pair := range cib.Pairs(c.Source, "meta_attributes") {
@@ -94,7 +94,7 @@ type Clone struct {
 	Promotable, Unique           bool
 }
 
-// ReadClone reads the meta attributes of a clone in a cluster with so many nodes.
+// ReadClone parses the meta attributes of clone c. nodes is the number of cluster nodes, which is the default of clone-max.
 func ReadClone(c *model.Resource, meta map[string]string, nodes int) Clone {
 	out := Clone{
 		Max: Limit(meta["clone-max"], max(nodes, 1)), NodeMax: Limit(meta["clone-node-max"], 1),
@@ -114,7 +114,7 @@ func anonymous(r *model.Resource) bool {
 	return slices.Contains([]string{"lsb", "systemd", "service", "upstart", "nagios"}, r.Class)
 }
 
-// Cloned reads the clone that a resource is in; false if it is in none.
+// Cloned returns the settings of the clone that contains a resource, or false if no clone does.
 func (v *View) Cloned(r Resource) (Clone, bool) {
 	for i, c := range r.Within {
 		if c.Kind == model.Clone {
@@ -130,7 +130,7 @@ func (v *View) Promotable(r Resource) bool {
 	return top.Kind == model.Clone && ReadClone(top.Resource, v.Meta(top), 0).Promotable
 }
 
-// Any reports whether such is true for one of the resources or their descendants.
-func Any(resources []*model.Resource, such func(*model.Resource) bool) bool {
-	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return such(r) || Any(r.Members, such) })
+// Any reports whether match is true for one of the resources or their descendants.
+func Any(resources []*model.Resource, match func(*model.Resource) bool) bool {
+	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return match(r) || Any(r.Members, match) })
 }

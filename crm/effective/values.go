@@ -52,7 +52,7 @@ const (
 
 var roleNames = [...]string{"Unknown", "Stopped", "Started", "Unpromoted", "Promoted"}
 
-// roles are by present and former names.
+// roles maps the lower-case names of roles, both current and legacy, to the roles.
 var roles = map[string]Role{
 	"stopped": RoleStopped, "started": RoleStarted, "unpromoted": RoleUnpromoted, "slave": RoleUnpromoted, "promoted": RolePromoted, "master": RolePromoted,
 }
@@ -60,5 +60,5 @@ var roles = map[string]Role{
 // String returns the role's present-day name.
 func (r Role) String() string { return roleNames[r] }
 
-// ParseRole reads a role by its present or former name, in any case; RoleUnknown for anything else.
+// ParseRole parses a current or legacy role name (Master, Slave), ignoring case. It returns RoleUnknown for anything else.
 func ParseRole(s string) Role { return roles[strings.ToLower(s)] }

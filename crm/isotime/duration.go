@@ -51,7 +51,8 @@ func ParseDuration(text string) (Duration, error) {
 		if field == nil {
 			return fail(fmt.Sprintf("unit %q is not valid in that position", rest[end]))
 		}
-		if *field += n; *field > maxDurationField || *field < -maxDurationField {
+		*field += n
+		if *field > maxDurationField || *field < -maxDurationField {
 			return fail("the total is too large")
 		}
 		rest = rest[end+1:]
@@ -63,8 +64,8 @@ func ParseDuration(text string) (Duration, error) {
 	return d, nil
 }
 
-// withT puts the missing T before the hours or seconds of a duration. Minutes before them belong
-// to the time too, unless there is a date for them to be the months of.
+// withT inserts the missing T before the hours or seconds of a duration. An M before them means minutes (5M10S becomes T5M10S),
+// unless the duration also has years, weeks or days; then it means months (1Y5M10S becomes 1Y5MT10S).
 func withT(parts string) string {
 	at := strings.IndexAny(parts, "HS")
 	switch {
@@ -97,9 +98,8 @@ func (d *Duration) field(unit byte, inTime bool) *int {
 	return nil
 }
 
-// AddTo is t moved by the duration: years and months first, then days, then the
-// rest. A day that the month reached does not have becomes its last day: 31
-// January + 1 month is 28 or 29 February.
+// AddTo returns t plus the duration: years and months first, then days, then the rest. If the resulting month is too short, its
+// last day is used: 31 January + 1 month is 28 or 29 February.
 func (d Duration) AddTo(t time.Time) time.Time { return d.move(t, 1) }
 
 // SubtractFrom is t moved back by the duration, in the same manner.
@@ -109,7 +109,7 @@ func (d Duration) move(t time.Time, sign int) time.Time {
 	t = addMonths(t, sign*(12*d.Years+d.Months))
 	t = t.AddDate(0, 0, sign*(7*d.Weeks+d.Days))
 	seconds := int64(d.Hours)*3600 + int64(d.Minutes)*60 + int64(d.Seconds)
-	// time.Duration holds 292 years; a longer stretch is taken by its days.
+	// time.Duration overflows at 292 years, so very long times are added as days.
 	days := seconds / 86400
 	if days > 100_000 || days < -100_000 {
 		t = t.AddDate(0, 0, sign*int(days))
@@ -122,9 +122,9 @@ func addMonths(t time.Time, months int) time.Time {
 	if months == 0 {
 		return t
 	}
-	first := t.AddDate(0, 0, 1-t.Day()).AddDate(0, months, 0)
-	last := first.AddDate(0, 1, -1).Day()
-	return first.AddDate(0, 0, min(t.Day(), last)-1)
+	firstOfMonth := t.AddDate(0, 0, 1-t.Day()).AddDate(0, months, 0)
+	daysInMonth := firstOfMonth.AddDate(0, 1, -1).Day()
+	return firstOfMonth.AddDate(0, 0, min(t.Day(), daysInMonth)-1)
 }
 
 // String returns the duration in ISO 8601; an empty one is "PT0S".
@@ -153,11 +153,9 @@ func (d Duration) String() string {
 	return b.String()
 }
 
-// ParseInterval reads the length of an operation interval or timeout as the CIB
-// writes it: a number with an optional unit (us, ms, s, min, h and their longer
-// names; seconds without) or an ISO 8601 duration, of which a month is 30 and a
-// year 365 days. White space around and the case of units do not count. The
-// length is never negative and at most 292 years.
+// ParseInterval parses an operation interval or timeout: a number with a unit (us, ms, s, min, h or their longer names; seconds
+// by default), or an ISO 8601 duration, in which a month has 30 days and a year 365. Surrounding white space and the case of
+// units are ignored. The result is never negative, and at most 292 years.
 func ParseInterval(text string) (time.Duration, error) {
 	fail := func(why string) (time.Duration, error) { return 0, &SyntaxError{text, "interval", why} }
 	trimmed := strings.TrimSpace(text)

@@ -63,8 +63,7 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	return time.Date(year, month, day, int(h), int(m), int(s), int(ns), loc), nil
 }
 
-// split parts date and time. A text that begins with T or has : after two
-// digits is a time alone.
+// split splits a text into its date and time of day. A text that begins with "T", or like "12:", has no date.
 func split(text string) (date, clock string) {
 	if rest, ok := strings.CutPrefix(text, "T"); ok {
 		return "", rest
@@ -102,7 +101,8 @@ func parseDate(text string) (year int, month time.Month, day int, err error) {
 	if month < 1 || month > 12 {
 		return 0, 0, 0, fmt.Errorf("there is no month %d", month)
 	}
-	if y, m, d := time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Date(); day < 1 || y != year || m != month || d != day {
+	y, m, d := time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Date() // turns February 30 into a day of March
+	if day < 1 || y != year || m != month || d != day {
 		return 0, 0, 0, fmt.Errorf("%s %d has no day %d", month, year, day)
 	}
 	return year, month, day, nil
@@ -183,12 +183,12 @@ func parseClock(text string) (time.Duration, error) {
 		if len(digits) != 6 || fraction == "" || len(fraction) > 9 || strings.Trim(fraction, "0123456789") != "" {
 			return 0, fmt.Errorf("the fractional seconds %q must have 1 to 9 digits", fraction)
 		}
-		d += time.Duration(atoi((fraction + "00000000")[:9]))
+		d += time.Duration(atoi((fraction + "00000000")[:9])) // padded to nanoseconds
 	}
 	return d, nil
 }
 
-// shapeOf replaces every digit by 9.
+// shapeOf replaces every digit by 9, so that formats can be compared: "2024-03" becomes "9999-99".
 func shapeOf(text string) string {
 	return strings.Map(func(r rune) rune {
 		if '0' <= r && r <= '9' {
@@ -198,7 +198,7 @@ func shapeOf(text string) string {
 	}, text)
 }
 
-// atoi reads digits that are known to be digits, and few.
+// atoi parses a short string that the caller has checked to contain only digits.
 func atoi(digits string) (n int) {
 	for _, d := range digits {
 		n = n*10 + int(d-'0')

@@ -16,7 +16,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		}
 		return now.Add(-length), nil
 	}
-	for _, layout := range []string{"3pm", "3:04pm"} {
+	for _, layout := range []string{"3pm", "3:04pm"} { // convert the last word to the 24-hour clock
 		at := strings.LastIndexByte(text, ' ') + 1
 		if t, err := time.Parse(layout, strings.ToLower(text[at:])); err == nil {
 			text = text[:at] + t.Format("15:04")
@@ -28,10 +28,10 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	day, clock, _ := strings.Cut(text, " ")
-	back := 0
+	daysAgo := 0
 	switch strings.ToLower(day) {
 	case "yesterday":
-		back = 1
+		daysAgo = 1
 	case "today":
 	default:
 		if len(text) > 1 && text[1] == ':' { // 3:00
@@ -39,7 +39,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		}
 		t, err := Parse(text, now)
 		if date, _ := split(text); err == nil && date == "" && t.After(now) {
-			t = t.AddDate(0, 0, -1)
+			t = t.AddDate(0, 0, -1) // that time of day is still to come today, so yesterday is meant
 		}
 		return t, pastError(err, text)
 	}
@@ -47,7 +47,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if len(clock) > 1 && clock[1] == ':' {
 		clock = "0" + clock
 	}
-	year, month, date := now.AddDate(0, 0, -back).Date()
+	year, month, date := now.AddDate(0, 0, -daysAgo).Date()
 	midnight := time.Date(year, month, date, 0, 0, 0, 0, now.Location())
 	if clock == "" {
 		return midnight, nil
@@ -59,7 +59,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	return t, pastError(err, text)
 }
 
-// pastError adds what else could have been typed.
+// pastError replaces a parse error with one that lists the forms which ParsePast accepts. It returns nil for nil.
 func pastError(err error, text string) error {
 	if err == nil {
 		return nil

@@ -21,7 +21,7 @@ type Location struct {
 	Sets              []Set
 	// Role narrows the constraint, "" for none.
 	Role string
-	// Node and Score are the simple form; Rules the other one.
+	// A constraint has either Node and Score, or Rules.
 	Node, Score string
 	Rules       []*cib.Element
 	// Discovery is resource-discovery, "" for always.
@@ -29,13 +29,15 @@ type Location struct {
 	Source    *cib.Element
 }
 
-// The constraints of move and ban are known by the beginning of their ids. The rest may be a former name of the resource.
+// These are the id prefixes of the constraints that "crm resource move" and "ban" create. The rest of the id does not identify
+// the resource, which may have been renamed since.
 const (
 	MovePrefix = "cli-prefer-"
 	BanPrefix  = "cli-ban-"
 )
 
-// The constraints of "crm cluster drill" are known in the same way. A pin bans a resource from all nodes except its [NodeOf].
+// These are the id prefixes of the constraints of "crm cluster drill", a failover test. A pin bans a resource from all nodes
+// except the one that [NodeOf] returns.
 const (
 	DrillPrefix    = "systole-drill-"
 	DrillPinPrefix = DrillPrefix + "pin-"
@@ -49,7 +51,7 @@ func ByHand(e *cib.Element) bool {
 	return e.Name() == "rsc_location" && (strings.HasPrefix(e.ID(), MovePrefix) || strings.HasPrefix(e.ID(), BanPrefix))
 }
 
-// NodeOf returns the node of a constraint that was made [ByHand], in its simple form or in its rule.
+// NodeOf returns the node that a move or ban constraint names, in its node attribute or in its rule; "" if it names none.
 func NodeOf(e *cib.Element) string {
 	if n, ok := e.Lookup("node"); ok {
 		return n
@@ -65,7 +67,7 @@ func NodeOf(e *cib.Element) string {
 // Colocation places the dependent in relation to the primary.
 type Colocation struct {
 	ID                                      string
-	Dependent, DependentRole, DependentInst string
+	Dependent, DependentRole, DependentInst string // DependentInst and PrimaryInst select a clone instance
 	Primary, PrimaryRole, PrimaryInst       string
 	NodeAttribute, Score, Influence         string
 	Sets                                    []Set
@@ -75,7 +77,7 @@ type Colocation struct {
 // Order sequences the action of First before the action of Then.
 type Order struct {
 	ID                          string
-	First, FirstAction, FirstIn string
+	First, FirstAction, FirstIn string // FirstIn and ThenIn select a clone instance
 	Then, ThenAction, ThenIn    string
 	Kind, Symmetrical, Score    string
 	RequireAll                  string

@@ -106,34 +106,34 @@ func (c *Config) decodeResource(e *cib.Element, ops *idIndex) *Resource {
 	return r
 }
 
-// expandTemplate merges a primitive's template into it: the template's content first, so
-// that the primitive's own sets come later and win, and the operations of both, the primitive's own winning by name and role.
+// expandTemplate returns a primitive with its template merged in. The template's attribute sets come first, because later sets
+// take precedence. An operation of the primitive replaces the template's operation with the same name and role.
 func (c *Config) expandTemplate(e *cib.Element) *cib.Element {
 	ref := e.Get("template")
 	if ref == "" {
 		return e
 	}
-	t := c.Templates[ref]
-	if t == nil {
+	template := c.Templates[ref]
+	if template == nil {
 		c.problem("%s refers to the template %s, which does not exist", e.ID(), ref)
 		return e
 	}
 	merged := cib.New(e.Name(), "id", e.ID())
-	for _, a := range t.Attrs() {
+	for _, a := range template.Attrs() {
 		if a.Name != "id" {
 			merged = merged.With(a.Name, a.Value)
 		}
 	}
-	own := e.Child("operations")
+	ownOps := e.Child("operations")
 	var children []*cib.Element
-	for _, child := range t.Children() {
-		if child.Name() != "operations" || own == nil {
+	for _, child := range template.Children() {
+		if child.Name() != "operations" || ownOps == nil {
 			children = append(children, child)
 		}
 	}
 	for _, child := range e.Children() {
-		if child == own {
-			child = mergeOps(own, t.Child("operations"))
+		if child == ownOps {
+			child = mergeOps(ownOps, template.Child("operations"))
 		}
 		children = append(children, child)
 	}
@@ -157,12 +157,12 @@ func templateOpKey(op *cib.Element) string {
 	role := op.Get("role")
 	switch role {
 	case "", "Started", "Unpromoted", "Slave":
-		role = "Unknown"
+		role = "Unknown" // these all count as the default role
 	}
 	return op.Get("name") + "-" + role
 }
 
-// idIndex finds elements by id for id-ref, made only when one is met.
+// idIndex resolves id-refs to elements below root. byID, keyed by "TAG ID", is built when the first id-ref is met.
 type idIndex struct {
 	root *cib.Element
 	byID map[string]*cib.Element

@@ -56,7 +56,7 @@ func (a FailureAttr) String() string {
 	return prefix + a.Resource + "#" + a.Operation
 }
 
-// AttrResource returns the resource whose failures or promotion score a node attribute has; "" for any other attribute.
+// AttrResource returns the resource that a node attribute is about, if it records failures or a promotion score; otherwise "".
 func AttrResource(name string) string {
 	if resource, ok := strings.CutPrefix(name, "master-"); ok {
 		return resource
@@ -65,6 +65,6 @@ func AttrResource(name string) string {
 	return a.Resource
 }
 
-// AttrRecoveredAt is an attribute of a demote's lrm_rsc_op. It has the call id of the operation whose record the demote has replaced,
-// if that operation had ended a failure.
+// AttrRecoveredAt is an XML attribute of a demote's history entry (lrm_rsc_op). That entry overwrites the previous one. If the
+// previous operation had recovered the resource from a failure, this attribute keeps its call id.
 const AttrRecoveredAt = "recovered-at-call"

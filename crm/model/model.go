@@ -32,12 +32,11 @@ func (k Kind) String() string { return kindNames[k] }
 // Config is the decoded configuration section. Attribute sets stay XML: rules, id-refs and scores in them are read with the time and
 // the node ([systole/crm/rules.Sets]).
 type Config struct {
-	// Source is the cib element everything was decoded from.
+	// Source is the <cib> element that was decoded.
 	Source *cib.Element
 	// Options are the crm_config property sets, still with their rules.
 	Options []*cib.Element
-	// Nodes are the nodes/node entries in document order.
-	Nodes []NodeConfig
+	Nodes   []NodeConfig
 	// Resources are the top-level resources in document order.
 	Resources []*Resource
 	// Templates are the resource templates by id.
@@ -45,12 +44,10 @@ type Config struct {
 	// ResourceDefaults and OpDefaults are rsc_defaults and op_defaults.
 	ResourceDefaults, OpDefaults []*cib.Element
 	// Tags are the tags by id, with the ids they refer to in document order.
-	Tags map[string][]string
-	// Constraints are all constraints in document order.
-	Constraints Constraints
-	// FencingLevels are the fencing-topology entries in document order.
+	Tags          map[string][]string
+	Constraints   Constraints
 	FencingLevels []FencingLevel
-	// Problems are configuration errors that were survived by ignoring the thing named.
+	// Problems describes the invalid elements that decoding has skipped.
 	Problems []string
 }
 
@@ -74,13 +71,12 @@ type Resource struct {
 	Template string
 	// Members are a group's primitives, a clone's one resource, or a bundle's primitive, if any.
 	Members []*Resource
-	// Meta, Params and Utilization are the attribute sets, the resource's own before its template's.
+	// Meta, Params and Utilization are the attribute sets, the template's before the resource's own.
 	Meta, Params, Utilization []*cib.Element
 	// Ops are the op elements, template's merged in.
-	Ops []Op
-	// Bundle is set for a bundle.
-	Bundle *BundleSpec
-	// OldPromotable marks the element name "master" of old schemas.
+	Ops    []Op
+	Bundle *BundleSpec // nil unless Kind is Bundle
+	// OldPromotable is true for a promotable clone that is written in the old way, as <master>.
 	OldPromotable bool
 	// Source is the element, with the template expanded.
 	Source *cib.Element
@@ -99,7 +95,7 @@ type Op struct {
 type BundleSpec struct {
 	// Engine is "docker", "podman" or "rkt".
 	Engine string
-	// Container is the element of that name.
+	// Container is the <docker>, <podman> or <rkt> element.
 	Container *cib.Element
 	// Image, RunCommand, Network and Options are its attributes.
 	Image, RunCommand, Network, Options string

@@ -21,14 +21,13 @@ var comparisons = map[string]func(order int) bool{
 	"gte": func(o int) bool { return o >= 0 },
 }
 
-// evalAttribute compares a node attribute. An undefined one equals nothing and
-// is neither less nor greater.
+// evalAttribute evaluates an <expression>, which compares a node attribute with a value, as in "#uname eq node1".
 func evalAttribute(e *cib.Element, f Facts) (bool, error) {
 	name, op := e.Get("attribute"), e.Get("operation")
 	if err := checkAttribute(e); err != nil {
 		return false, err
 	}
-	have, defined := ask(f.Attr, expand(name, f.Submatches))
+	have, defined := lookupIn(f.Attr, expand(name, f.Submatches))
 	switch op {
 	case "defined":
 		return defined, nil
@@ -38,17 +37,18 @@ func evalAttribute(e *cib.Element, f Facts) (bool, error) {
 	want, known := e.Lookup("value")
 	switch e.Get("value-source") {
 	case "param":
-		want, known = ask(f.Param, want)
+		want, known = lookupIn(f.Param, want)
 	case "meta":
-		want, known = ask(f.Meta, want)
+		want, known = lookupIn(f.Meta, want)
 	}
-	if !defined || !known {
-		return op == "ne" && defined != known || op == "eq" && defined == known, nil
+	if !defined || !known { // a missing value equals only another missing value, and is neither less nor greater
+		bothMissing := defined == known
+		return op == "eq" && bothMissing || op == "ne" && !bothMissing, nil
 	}
-	return comparisons[op](compare(kindOf(e, have, want), have, want)), nil
+	return comparisons[op](compare(comparisonType(e, have, want), have, want)), nil
 }
 
-func ask(f func(string) (string, bool), name string) (string, bool) {
+func lookupIn(f func(string) (string, bool), name string) (string, bool) {
 	if f == nil {
 		return "", false
 	}
@@ -80,9 +80,9 @@ func checkAttribute(e *cib.Element) error {
 	return nil
 }
 
-// kindOf returns the type of comparison: the one given, or for an ordering a number
-// (an integer unless either value has a point), or a string.
-func kindOf(e *cib.Element, have, want string) string {
+// comparisonType returns how to compare two values. If the expression names no type, lt, lte, gt and gte compare integers (or
+// decimal numbers, if either value has a point), and eq and ne compare strings.
+func comparisonType(e *cib.Element, have, want string) string {
 	if t := e.Get("type"); t != "" {
 		return t
 	}
@@ -96,8 +96,7 @@ func kindOf(e *cib.Element, have, want string) string {
 	return "string"
 }
 
-// compare orders two values. Strings compare without regard to case; numbers
-// that are none compare as strings.
+// compare returns -1, 0 or 1, like cmp.Compare. Strings are compared ignoring case, as are numbers that cannot be parsed.
 func compare(kind, a, b string) int {
 	switch kind {
 	case "integer":
@@ -175,7 +174,7 @@ func expand(name string, submatches []string) string {
 	return b.String()
 }
 
-// evalAgent compares what the expression names of class, provider and type.
+// evalAgent evaluates an <rsc_expression>: the class, provider and type that it gives must be those of the agent.
 func evalAgent(e *cib.Element, a *Agent) bool {
 	if a == nil {
 		return false
@@ -188,7 +187,7 @@ func evalAgent(e *cib.Element, a *Agent) bool {
 	return true
 }
 
-// evalOp compares the operation's name and, where given, its interval.
+// evalOp evaluates an <op_expression>: it compares the operation's name and, if one is given, its interval.
 func evalOp(e *cib.Element, op *Op) (bool, error) {
 	interval, err := opInterval(e)
 	if err != nil || op == nil {

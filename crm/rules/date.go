@@ -10,8 +10,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// evalDate evaluates a date_expression: gt, lt, in_range (also when no operation is
-// given) or date_spec. Both ends of a range belong to it.
+// evalDate evaluates a <date_expression>: gt, lt, in_range (the default) or date_spec. A range includes both of its ends.
 func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 	fail := func(err error) (Answer, error) { return Answer{State: Undetermined}, err }
 	start, err := instant(e, "start", now)
@@ -86,7 +85,7 @@ func instant(e *cib.Element, name string, now time.Time) (time.Time, error) {
 
 var durationNames = [...]string{"years", "months", "weeks", "days", "hours", "minutes", "seconds"}
 
-// endOf is start plus the duration child; zero without one.
+// endOf returns start plus the <duration> child of e, or the zero time if there is no such child.
 func endOf(e *cib.Element, start time.Time) (time.Time, error) {
 	d := e.Child("duration")
 	if d == nil {
@@ -130,10 +129,10 @@ const (
 
 var unitNames = [unitCount]string{"years", "weekyears", "months", "weeks", "monthdays", "yeardays", "weekdays", "hours", "minutes", "seconds"}
 
-// span is a range of one field, both ends in it.
+// span is an inclusive range of values of one field, such as the 9-16 of hours=9-16.
 type span struct{ from, to int }
 
-// spec is a date_spec: every field given must be in its span.
+// spec is a parsed <date_spec>, a cron-like pattern such as hours=9-16 weekdays=1-5. Fields that are not given match any time.
 type spec struct {
 	given [unitCount]bool
 	spans [unitCount]span
@@ -233,7 +232,7 @@ func (u unit) after(t time.Time) time.Time {
 	case monthdays, yeardays, weekdays:
 		next = time.Date(y, m, d+1, 0, 0, 0, 0, t.Location())
 	case hours:
-		// An hour may come twice or not at all; minutes never do, so count them.
+		// When daylight saving time changes, an hour is repeated or skipped, so add minutes instead of using time.Date.
 		next = t.Add(time.Duration(60-t.Minute())*time.Minute - time.Duration(t.Second())*time.Second)
 	case minutes:
 		next = t.Add(time.Duration(60-t.Second()) * time.Second)
@@ -261,12 +260,10 @@ func (s *spec) fits(u unit, t time.Time) bool {
 	return s.spans[u].from <= v && v <= s.spans[u].to
 }
 
-// maxSteps bounds the search for the next change. When it is not enough the
-// instant reached is the answer: the state surely holds until then.
+// maxSteps bounds the search for the next change. If it is reached, the time searched so far is reported, which is safely early.
 const maxSteps = 500
 
-// eval finds the state at now and walks from change to change of the fields
-// that matter until the state is another.
+// eval reports whether the spec matches now, and searches forward for the time at which that changes.
 func (s *spec) eval(now time.Time) Answer {
 	matches := s.matches(now)
 	state := Unsatisfied
@@ -279,21 +276,22 @@ func (s *spec) eval(now time.Time) Answer {
 		if next.IsZero() {
 			return Answer{State: state}
 		}
-		if t = next; s.matches(t) != matches {
+		t = next
+		if s.matches(t) != matches {
 			break
 		}
 	}
 	return Answer{state, t}
 }
 
-// step returns the next instant at which the state may be another: while all fields
-// fit, when the first of them changes; else when all that do not fit have
-// changed. It is zero when that never comes.
+// step returns the next instant at which the result of matches can change, or zero if it never does. A match can end as soon as
+// any field changes. A mismatch lasts at least until every field that is out of its range has changed.
 func (s *spec) step(t time.Time) time.Time {
 	if s.matches(t) {
 		var first time.Time
 		for u := range unitCount {
-			if s.given[u] && !((u == years || u == weekyears) && s.spans[u].to == noEnd) {
+			fitsForever := (u == years || u == weekyears) && s.spans[u].to == noEnd
+			if s.given[u] && !fitsForever {
 				first = earlier(first, u.after(t))
 			}
 		}
@@ -305,7 +303,7 @@ func (s *spec) step(t time.Time) time.Time {
 			continue
 		}
 		if (u == years || u == weekyears) && u.value(t) > s.spans[u].to {
-			return time.Time{}
+			return time.Time{} // the last matching year is over
 		}
 		if next := u.after(t); next.After(last) {
 			last = next

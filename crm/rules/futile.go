@@ -10,9 +10,10 @@ import (
 	"systole/crm/cib"
 )
 
-// This file finds rules that are valid but can never match, or have fields without effect.
+// This file lints rules, so that the user can be warned. It finds rules that are valid but can never match, such as "#uname eq a
+// and #uname eq b", and date fields that have no effect. It plays no part in evaluating a rule.
 
-// Fields lists the attributes that count in a date_spec or a duration.
+// Fields lists the XML attributes that have an effect in a <date_spec> or a <duration>. It returns nil for any other tag.
 func Fields(tag string) []string {
 	switch tag {
 	case "date_spec":
@@ -36,14 +37,16 @@ func Ignored(rule *cib.Element) (problems []error) {
 	return problems
 }
 
-// Futile says why a rule, or one of its alternatives, can never match. It passes over what [Check] reports, and a period that has merely ended.
+// Futile returns the reasons why a rule, or one alternative of an "or" rule, can never match. It does not report invalid
+// expressions, which [Check] does, nor a period that has merely ended. Only the time zone of now is used.
 func Futile(rule *cib.Element, now time.Time) (problems []error) {
-	groups := [][]*cib.Element{rule.Children()}
+	// An alternative is a list of expressions that must all be true. In an "or" rule, each expression is one by itself.
+	alternatives := [][]*cib.Element{rule.Children()}
 	if rule.Get("boolean-op") == "or" {
-		groups = slices.Collect(slices.Chunk(rule.Children(), 1))
+		alternatives = slices.Collect(slices.Chunk(rule.Children(), 1))
 	}
-	for _, all := range groups {
-		if err := contradiction(all, now); err != nil {
+	for _, expressions := range alternatives {
+		if err := contradiction(expressions, now); err != nil {
 			problems = append(problems, err)
 		}
 	}
@@ -54,12 +57,12 @@ func Futile(rule *cib.Element, now time.Time) (problems []error) {
 }
 
 // contradiction returns an error if the expressions can never all be true.
-func contradiction(all []*cib.Element, now time.Time) error {
+func contradiction(expressions []*cib.Element, now time.Time) error {
 	var periods, comparisons []*cib.Element
-	var common spec
-	for _, e := range all {
+	var common spec // the intersection of all date_specs
+	for _, e := range expressions {
 		switch {
-		case checkExpression(e) != nil:
+		case checkExpression(e) != nil: // invalid, which Check reports
 		case e.Name() == "expression":
 			comparisons = append(comparisons, e)
 		case e.Name() == "date_expression" && e.Get("operation") == "date_spec":
@@ -71,26 +74,29 @@ func contradiction(all []*cib.Element, now time.Time) error {
 			periods = append(periods, e)
 		}
 	}
-	if err := clash(comparisons); err != nil {
+	if err := checkComparisons(comparisons); err != nil {
 		return err
 	}
-	if err := overlap(periods, now); err != nil {
+	if err := checkPeriods(periods, now); err != nil {
 		return err
 	}
-	return common.occurs()
+	return common.checkSomeDayMatches()
 }
 
-// clash returns an error if the value that one expression requires of an attribute makes another expression false.
-func clash(all []*cib.Element) error {
-	all = slices.DeleteFunc(all, func(e *cib.Element) bool { return e.Get("value-source") != "" && e.Get("value-source") != "literal" })
+// checkComparisons returns an error if comparisons of node attributes exclude each other. "eq" and "not_defined" leave only one
+// possibility for an attribute, so it evaluates the other comparisons of that attribute with this possibility.
+func checkComparisons(all []*cib.Element) error {
+	valueUnknown := func(e *cib.Element) bool { return e.Get("value-source") != "" && e.Get("value-source") != "literal" }
+	all = slices.DeleteFunc(all, valueUnknown)
 	for _, e := range all {
 		op := e.Get("operation")
 		if op != "eq" && op != "not_defined" {
 			continue
 		}
-		demanded := Facts{Attr: func(string) (string, bool) { return e.Get("value"), op == "eq" }}
+		value, defined := e.Get("value"), op == "eq"
+		assumed := Facts{Attr: func(string) (string, bool) { return value, defined }}
 		for _, other := range all {
-			if other.Get("attribute") == e.Get("attribute") && !Eval(other, demanded).Holds() {
+			if other.Get("attribute") == e.Get("attribute") && !Eval(other, assumed).Holds() {
 				return fmt.Errorf(`its conditions on %s exclude each other; join alternatives with "or"`, e.Get("attribute"))
 			}
 		}
@@ -98,60 +104,64 @@ func clash(all []*cib.Element) error {
 	return nil
 }
 
-// overlap returns an error if the periods have no moment in common: one has expired when the last begins.
-func overlap(periods []*cib.Element, now time.Time) error {
-	begin := time.Unix(0, 0).In(now.Location())
+// checkPeriods returns an error if the periods have no moment in common: one has expired when the last one begins.
+func checkPeriods(periods []*cib.Element, now time.Time) error {
+	latestStart := time.Unix(0, 0).In(now.Location())
 	for _, e := range periods {
-		if a := Eval(e, Facts{Now: begin}); a.State == NotYet {
-			begin = a.Next.In(now.Location())
+		if a := Eval(e, Facts{Now: latestStart}); a.State == NotYet {
+			latestStart = a.Next.In(now.Location()) // this period starts later than all before it
 		}
 	}
-	if slices.ContainsFunc(periods, func(e *cib.Element) bool { return Eval(e, Facts{Now: begin}).State == Expired }) {
+	expiredByThen := func(e *cib.Element) bool { return Eval(e, Facts{Now: latestStart}).State == Expired }
+	if slices.ContainsFunc(periods, expiredByThen) {
 		return errors.New("its period ends before it begins")
 	}
 	return nil
 }
 
-// ranges are the values that each field takes.
-var ranges = [unitCount]span{
+// validRanges has the lowest and highest value of each date_spec field; for example, months are 1 to 12.
+var validRanges = [unitCount]span{
 	years: {1, 9999}, weekyears: {1, 9999}, months: {1, 12}, weeks: {1, 53}, monthdays: {1, 31}, yeardays: {1, 366},
 	weekdays: {1, 7}, hours: {0, 23}, minutes: {0, 59}, seconds: {0, 59},
 }
 
-func (s span) within(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
+func (s span) intersect(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
 
 func (s span) empty() bool { return s.to < s.from }
 
-// narrow intersects s with another date_spec. It returns an error if nothing is left of a field.
+// narrow restricts s to the times that other also allows. It returns an error if no value of some field remains.
 func (s *spec) narrow(other spec) error {
 	for u := range unitCount {
 		if !other.given[u] {
 			continue
 		}
-		left := other.spans[u].within(ranges[u])
-		if left.empty() {
-			return fmt.Errorf("%s must be from %d to %d", unitNames[u], ranges[u].from, ranges[u].to)
+		remaining := other.spans[u].intersect(validRanges[u])
+		if remaining.empty() {
+			return fmt.Errorf("%s must be from %d to %d", unitNames[u], validRanges[u].from, validRanges[u].to)
 		}
 		if s.given[u] {
-			left = left.within(s.spans[u])
+			remaining = remaining.intersect(s.spans[u])
 		}
-		if left.empty() {
+		if remaining.empty() {
 			return fmt.Errorf(`its conditions on %s exclude each other; join alternatives with "or"`, unitNames[u])
 		}
 		s.given[u] = true
-		s.spans[u] = left
+		s.spans[u] = remaining
 	}
 	return nil
 }
 
-// calendarYears is the longest time until a date falls on the same weekday again.
+// calendarYears is the longest time until a date, such as February 29, falls on the same weekday again.
 const calendarYears = 40
 
-// occurs returns an error if no day of the calendar matches the date fields.
-func (s spec) occurs() error {
-	clear(s.given[hours:])
-	first := max(1970, s.spans[years].from, s.spans[weekyears].from-1)
-	for day := time.Date(first, time.January, 1, 0, 0, 0, 0, time.UTC); day.Year() <= first+calendarYears; day = day.AddDate(0, 0, 1) {
+// checkSomeDayMatches returns an error if no day of the calendar matches the date fields, as with months=2 monthdays=30.
+func (s spec) checkSomeDayMatches() error {
+	clear(s.given[hours:]) // ignore hours, minutes and seconds; s is a copy
+
+	// Try every day, from the first year that can match. An ISO week-year may begin in December of the year before.
+	firstYear := max(1970, s.spans[years].from, s.spans[weekyears].from-1)
+	firstDay := time.Date(firstYear, time.January, 1, 0, 0, 0, 0, time.UTC)
+	for day := firstDay; day.Year() <= firstYear+calendarYears; day = day.AddDate(0, 0, 1) {
 		if s.matches(day) {
 			return nil
 		}

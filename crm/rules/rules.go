@@ -49,9 +49,9 @@ type State int
 // The outcomes. All but InEffect mean that the rule does not apply.
 const (
 	Unsatisfied  State = iota
-	InEffect           // it applies
-	NotYet             // it will, by a date
-	Expired            // it did, until a date
+	InEffect           // the rule applies
+	NotYet             // the rule's period has not begun
+	Expired            // the rule's period has ended
 	Undetermined       // it cannot be evaluated: see [Check]
 )
 
@@ -75,8 +75,8 @@ func (s State) String() string {
 // Answer is the outcome and how long it holds.
 type Answer struct {
 	State State
-	// Next is the next instant at which the state can change though no fact but
-	// the time does; zero when there is none. It may be earlier than the change, never later.
+	// Next is the next instant at which the passing of time alone can change State; zero if there is none. It may be earlier than
+	// the real change, but never later.
 	Next time.Time
 }
 
@@ -92,16 +92,16 @@ func Eval(rule *cib.Element, f Facts) Answer {
 	return a
 }
 
-// EvalAll is for an element that may hold several rules, as an attribute set
-// or a lifetime may: it applies when any of them does, and when it has none.
+// EvalAll evaluates the rules of an element that may have several, such as an attribute set or a <lifetime>. The element applies
+// if any of its rules does, or if it has no rules.
 func EvalAll(parent *cib.Element, f Facts) Answer {
-	total, any := Answer{State: InEffect}, false
+	total, seenRule := Answer{State: InEffect}, false
 	for rule := range parent.Each("rule") {
 		a := Eval(rule, f)
-		if !any || a.Holds() && !total.Holds() {
+		if !seenRule || a.Holds() && !total.Holds() {
 			total.State = a.State
 		}
-		any = true
+		seenRule = true
 		total.Next = earlier(total.Next, a.Next)
 	}
 	return total
@@ -136,17 +136,17 @@ func isExpression(e *cib.Element) bool {
 	return false
 }
 
-// eval is one rule or expression. The error says why a state is Undetermined.
+// eval evaluates one rule or expression. The error says why the state is Undetermined.
 func eval(e *cib.Element, f Facts) (Answer, error) {
 	switch e.Name() {
 	case "expression":
-		return state(evalAttribute(e, f))
+		return answerOf(evalAttribute(e, f))
 	case "date_expression":
 		return evalDate(e, f.Now)
 	case "rsc_expression":
-		return state(evalAgent(e, f.Agent), nil)
+		return answerOf(evalAgent(e, f.Agent), nil)
 	case "op_expression":
-		return state(evalOp(e, f.Op))
+		return answerOf(evalOp(e, f.Op))
 	}
 	if e.Get("id-ref") != "" {
 		return evalReference(e, f), nil
@@ -154,7 +154,7 @@ func eval(e *cib.Element, f Facts) (Answer, error) {
 	return evalRule(e, f), nil
 }
 
-// evalReference follows an id-ref, to each rule once. One that leads nowhere or back to itself is undetermined.
+// evalReference evaluates the rule that an id-ref names, and caches the result. A missing rule or a cycle is Undetermined.
 func evalReference(e *cib.Element, f Facts) Answer {
 	if f.Sets != nil {
 		e = f.Sets.Resolve(e)
@@ -163,13 +163,13 @@ func evalReference(e *cib.Element, f Facts) Answer {
 		f.referred = map[*cib.Element]Answer{}
 	}
 	if _, met := f.referred[e]; !met {
-		f.referred[e] = Answer{State: Undetermined}
+		f.referred[e] = Answer{State: Undetermined} // what a cycle of references finds here
 		f.referred[e], _ = eval(e, f)
 	}
 	return f.referred[e]
 }
 
-func state(holds bool, err error) (Answer, error) {
+func answerOf(holds bool, err error) (Answer, error) {
 	switch {
 	case err != nil:
 		return Answer{State: Undetermined}, err
@@ -179,12 +179,11 @@ func state(holds bool, err error) (Answer, error) {
 	return Answer{State: Unsatisfied}, nil
 }
 
-// evalRule joins the expressions. The state of a rule that does not apply is
-// that of the first expression in its way.
+// evalRule joins the results of a rule's expressions. A rule that does not apply gets the state of its first false expression.
 func evalRule(rule *cib.Element, f Facts) Answer {
-	or := rule.Get("boolean-op") == "or"
+	isOr := rule.Get("boolean-op") == "or"
 	total, first := Answer{State: InEffect}, true
-	if or {
+	if isOr {
 		total.State = Unsatisfied
 	}
 	for _, e := range rule.Children() {
@@ -193,10 +192,11 @@ func evalRule(rule *cib.Element, f Facts) Answer {
 		}
 		a, _ := eval(e, f)
 		total.Next = earlier(total.Next, a.Next)
+		firstFalseOfAnd := !isOr && !a.Holds() && total.Holds()
 		switch {
-		case or && a.Holds():
+		case isOr && a.Holds():
 			total.State = InEffect
-		case or && first, !or && !a.Holds() && total.Holds():
+		case isOr && first, firstFalseOfAnd:
 			total.State = a.State
 		}
 		first = false

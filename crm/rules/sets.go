@@ -9,13 +9,14 @@ import (
 	"systole/crm/score"
 )
 
-// Sets evaluates attribute sets, such as instance_attributes: it follows id-refs, applies rules and scores, and collects values.
+// Sets evaluates attribute sets, such as <instance_attributes>: lists of name/value pairs, with an optional rule that says when
+// the set applies, and a score that ranks it. A set or pair may instead refer to another one by id-ref.
 type Sets struct {
-	// RecheckBy is the first moment at which one of the answers given may change; zero if never.
+	// RecheckBy is the earliest time at which a rule evaluated so far may change its result; zero if never.
 	RecheckBy time.Time
 
 	configuration *cib.Element            // what id-refs refer to
-	elements      map[string]*cib.Element // by tag and id; nil until asked for
+	elements      map[string]*cib.Element // the index for Resolve, by "TAG ID"; built on first use
 }
 
 // NewSets returns a Sets that resolves id-refs within a configuration section.
@@ -50,7 +51,8 @@ func (s *Sets) Applies(set *cib.Element, facts Facts) bool {
 	return s.Holds(EvalAll(set, facts))
 }
 
-// Pairs adds the values of one set that into does not have yet, without checking the set's rules.
+// Pairs copies the pairs of one set to the map into, without checking the set's rules. It skips names that the map already has,
+// and the value "#default", which means "not set here".
 func (s *Sets) Pairs(into map[string]string, set *cib.Element) {
 	for _, pair := range set.Children() {
 		switch pair.Name() {
@@ -67,16 +69,16 @@ func (s *Sets) Pairs(into map[string]string, set *cib.Element) {
 	}
 }
 
-// Holds reports whether a rule applies, and notes when that may change.
+// Holds reports whether an evaluated rule applies, and records in RecheckBy when that may change.
 func (s *Sets) Holds(a Answer) bool {
 	s.Recheck(a.Next)
 	return a.Holds()
 }
 
-// Recheck notes a moment at which an answer may change; zero is never.
+// Recheck sets RecheckBy to at, if at is earlier. The zero time means never.
 func (s *Sets) Recheck(at time.Time) { s.RecheckBy = earlier(s.RecheckBy, at) }
 
-// Resolve follows an id-ref.
+// Resolve returns the element that e's id-ref names. It returns e itself if e has no id-ref, or the target is missing.
 func (s *Sets) Resolve(e *cib.Element) *cib.Element {
 	id, refers := e.Lookup("id-ref")
 	if !refers {

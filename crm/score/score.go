@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-// Score is a preference between -Infinity and Infinity. The zero value is no
-// preference. Values outside the range are a bug; Of and Add never make one.
+// Score is a preference between -Infinity and Infinity; 0 is no preference. Of and Add never return a value outside that range.
 type Score int32
 
 // The bounds. "Must" and "must never" in constraints.
@@ -20,7 +19,7 @@ const (
 	MinusInfinity Score = -Infinity
 )
 
-// Of saturates a number.
+// Of converts a number to a Score, clamping it to the range from -INFINITY to INFINITY.
 func Of(n int64) Score {
 	return Score(max(int64(MinusInfinity), min(n, int64(Infinity))))
 }
@@ -51,7 +50,7 @@ func (s Score) Times(n int64) Score {
 			return Infinity
 		}
 		return MinusInfinity
-	case n > int64(Infinity) || n < int64(MinusInfinity): // the product of two int32 below cannot overflow
+	case n > int64(Infinity) || n < int64(MinusInfinity): // clamp n, so that the product cannot overflow
 		n = max(int64(MinusInfinity), min(n, int64(Infinity)))
 	}
 	return Of(int64(s) * n)
@@ -92,9 +91,8 @@ func Parse(text string) (Score, error) {
 	return Of(n), nil
 }
 
-// ParseOr reads what a lenient reader of old configurations accepts: white
-// space in front and anything after the digits are ignored ("100.5" is 100).
-// A text without a number gives otherwise.
+// ParseOr is a lenient Parse, for old configurations: it ignores leading white space and anything after the digits ("100.5" is
+// 100). If the text has no number, it returns otherwise.
 func ParseOr(text string, otherwise Score) Score {
 	if s, ok := infinite(text); ok {
 		return s
