@@ -30,18 +30,18 @@ type Request struct {
 	Do       string `json:"do"` // a key of actions, or "confirm"
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
-	Version  string `json:"version,omitempty"` // of the configuration
+	Version  string `json:"version,omitempty"` // the configuration version to roll back to
 }
 
 // These placeholders in actions are replaced with the fields of a [Request].
 const (
-	theResource = "RESOURCE"
-	theNode     = "NODE"
-	theVersion  = "VERSION"
+	resourcePlaceholder = "RESOURCE"
+	nodePlaceholder     = "NODE"
+	versionPlaceholder  = "VERSION"
 )
 
-// confirm is the action that confirms that a node is off. It goes to the daemon directly, because "crm node clearstate"
-// does something else to a node that responds.
+// confirm is the action by which a user confirms that a lost node is powered off. It goes to the daemon directly, because "crm
+// node clearstate" has another effect if the node responds.
 const (
 	confirm        = "confirm"
 	confirmCommand = "stonith_admin --confirm "
@@ -49,19 +49,19 @@ const (
 
 // actions maps every other action of the page to the arguments of crm.
 var actions = map[string][]string{
-	"move":        {"resource", "move", theResource, theNode},
-	"clear":       {"resource", "clear", theResource},
-	"cleanup":     {"resource", "cleanup", theResource},
-	"start":       {"resource", "start", theResource},
-	"stop":        {"resource", "stop", theResource},
-	"unmanage":    {"resource", "maintenance", theResource, "on"},
-	"manage":      {"resource", "maintenance", theResource, "off"},
-	"standby":     {"node", "standby", theNode},
-	"online":      {"node", "online", theNode},
-	"maintenance": {"node", "maintenance", theNode},
-	"ready":       {"node", "ready", theNode},
+	"move":        {"resource", "move", resourcePlaceholder, nodePlaceholder},
+	"clear":       {"resource", "clear", resourcePlaceholder},
+	"cleanup":     {"resource", "cleanup", resourcePlaceholder},
+	"start":       {"resource", "start", resourcePlaceholder},
+	"stop":        {"resource", "stop", resourcePlaceholder},
+	"unmanage":    {"resource", "maintenance", resourcePlaceholder, "on"},
+	"manage":      {"resource", "maintenance", resourcePlaceholder, "off"},
+	"standby":     {"node", "standby", nodePlaceholder},
+	"online":      {"node", "online", nodePlaceholder},
+	"maintenance": {"node", "maintenance", nodePlaceholder},
+	"ready":       {"node", "ready", nodePlaceholder},
 	"hands-on":    {"maintenance", "off"},
-	"rollback":    {"configure", "rollback", theVersion},
+	"rollback":    {"configure", "rollback", versionPlaceholder},
 }
 
 // requestFor returns the action that a problem recommends, or nil if the console cannot run it.
@@ -89,17 +89,17 @@ func (w Request) args(root *cib.Element) ([]string, error) {
 	args := slices.Clone(template)
 	for i, a := range args {
 		switch a {
-		case theResource:
+		case resourcePlaceholder:
 			if e, _ := change.Resource(root, w.Resource); e == nil || e.ID() != w.Resource {
 				return nil, errors.New("there is no resource " + w.Resource + " any more")
 			}
 			args[i] = w.Resource
-		case theNode:
+		case nodePlaceholder:
 			if n := change.Node(root, w.Node); n == nil || n.Get("uname") != w.Node || strings.HasPrefix(w.Node, "-") {
 				return nil, errors.New("there is no node " + w.Node + " any more")
 			}
 			args[i] = w.Node
-		case theVersion:
+		case versionPlaceholder:
 			if !versionPattern.MatchString(w.Version) {
 				return nil, errors.New("invalid configuration version")
 			}
@@ -119,26 +119,30 @@ type Answer struct {
 type checkedRequest struct {
 	Request
 	snapshot snapshot
-	args     []string // of crm; none for a confirmation
+	args     []string // the arguments for crm; nil for the action confirm
 }
 
 // readRequest decodes and validates the body of an HTTP request.
-func (s *Server) readRequest(r *http.Request) (a checkedRequest, err error) {
-	if err := json.NewDecoder(r.Body).Decode(&a.Request); err != nil {
-		return a, errors.New("the request is not valid; reload the page")
+func (s *Server) readRequest(r *http.Request) (req checkedRequest, err error) {
+	if err := json.NewDecoder(r.Body).Decode(&req.Request); err != nil {
+		return req, errors.New("the request is not valid; reload the page")
 	}
-	if a.snapshot, err = s.readSnapshot(r.Context(), snapshot{}); err != nil {
-		return a, err
+	if req.snapshot, err = s.readSnapshot(r.Context(), snapshot{}); err != nil {
+		return req, err
 	}
-	if a.Do != confirm {
-		a.args, err = a.Request.args(a.snapshot.cib.Root())
-		return a, err
+	if req.Do != confirm {
+		req.args, err = req.Request.args(req.snapshot.cib.Root())
+		return req, err
 	}
-	// The question may have been open for a long time, and the node may be back.
-	if !slices.ContainsFunc(a.snapshot.problems, func(p problem.Problem) bool { w := requestFor(p); return w != nil && *w == a.Request }) {
-		return a, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", a.Node)
+	// The user's dialog may have been open for a long time, and the node may be back, so a current problem must still ask for it.
+	asksForIt := func(p problem.Problem) bool {
+		fix := requestFor(p)
+		return fix != nil && *fix == req.Request
 	}
-	return a, nil
+	if !slices.ContainsFunc(req.snapshot.problems, asksForIt) {
+		return req, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", req.Node)
+	}
+	return req, nil
 }
 
 // command returns the command line that has the same effect.
@@ -152,20 +156,20 @@ func (a checkedRequest) command() string {
 // permitted reports whether the user's roles allow an action, so that the page can hide its button. It asks the daemon
 // for a dry run. A refusal for any other reason counts as permitted, so that the user gets to read that reason.
 func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
-	a, err := s.readRequest(r)
+	req, err := s.readRequest(r)
 	switch {
 	case err != nil:
 		return nil, err
-	case !a.snapshot.status.Restricted:
+	case !req.snapshot.status.Restricted: // the user has full write access
 		return true, nil
-	case a.snapshot.status.ReadOnly || a.Do == confirm:
+	case req.snapshot.status.ReadOnly || req.Do == confirm:
 		return false, nil
-	case a.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
-		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: withoutFailures(a.snapshot.cib.Root(), a.Resource).Child("status").String()}
+	case req.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
+		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: withoutFailures(req.snapshot.cib.Root(), req.Resource).Child("status").String()}
 		reply, err := s.Daemon.Propose(r.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{after}})
 		return reply.Code != api.CodePrivilege, err
 	}
-	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, a.args...)...)
+	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, req.args...)...)
 	if code := int(exit.Of(err)); slices.Contains([]int{api.CodeQuorum, api.CodeNoDC, api.CodeNotConnected, api.CodeTimeout}, code) {
 		return nil, err // the permission was not checked
 	}
@@ -174,47 +178,47 @@ func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
 
 // preview says what the cluster would do. Nothing is changed.
 func (s *Server) preview(r *http.Request, _ *session) (any, error) {
-	a, err := s.readRequest(r)
+	req, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.dryRun(r.Context(), a)
-	return Answer{a.command(), lines(out)}, err
+	out, err := s.dryRun(r.Context(), req)
+	return Answer{req.command(), lines(out)}, err
 }
 
-func (s *Server) dryRun(ctx context.Context, a checkedRequest) (string, error) {
-	root := a.snapshot.cib.Root()
-	switch a.Do {
+func (s *Server) dryRun(ctx context.Context, req checkedRequest) (string, error) {
+	root := req.snapshot.cib.Root()
+	switch req.Do {
 	case confirm:
 		return "", nil
 	case "cleanup":
 		var out strings.Builder
-		err := preview.Write(&out, root, withoutFailures(root, a.Resource), time.Now())
+		err := preview.Write(&out, root, withoutFailures(root, req.Resource), time.Now())
 		return out.String(), err
 	}
-	plan, err := s.crmWithWarnings(ctx, append([]string{"--dry-run"}, a.args...)...)
-	if a.Version == "" || err != nil {
+	plan, err := s.crmWithWarnings(ctx, append([]string{"--dry-run"}, req.args...)...)
+	if req.Version == "" || err != nil {
 		return plan, err
 	}
-	now := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
-	changes, err := s.crm(ctx, "configure", "diff", now, a.Version) // a rollback's preview also shows the differences
+	currentVersion := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
+	changes, err := s.crm(ctx, "configure", "diff", currentVersion, req.Version) // a rollback's preview also shows the differences
 	return changes + plan, err
 }
 
 // act carries out an action in the user's name.
-func (s *Server) act(r *http.Request, x *session) (any, error) {
-	a, err := s.readRequest(r)
+func (s *Server) act(r *http.Request, sess *session) (any, error) {
+	req, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
 	var out string
-	if a.Do == confirm {
-		err = s.Daemon.ConfirmFence(r.Context(), a.Node)
+	if req.Do == confirm {
+		err = s.Daemon.ConfirmFence(r.Context(), req.Node)
 	} else {
-		out, err = s.crmWithWarnings(r.Context(), a.args...)
+		out, err = s.crmWithWarnings(r.Context(), req.args...)
 	}
-	s.Log.Info("requested from the console", "user", x.name, "command", a.command(), "err", err)
-	return Answer{a.command(), lines(out)}, err
+	s.Log.Info("requested from the console", "user", sess.name, "command", req.command(), "err", err)
+	return Answer{req.command(), lines(out)}, err
 }
 
 // withoutFailures returns the CIB as it would be after a cleanup of a resource.
@@ -252,7 +256,7 @@ func (s *Server) run(ctx context.Context, args []string) (output, warnings strin
 	}
 	var out, stderr bytes.Buffer
 	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: s.Env, Name: "crm"}, args)
-	if code != 0 && (out.Len() == 0 || stderr.Len() > 0) { // a status with only stdout is a result, as from diff
+	if code != 0 && (out.Len() == 0 || stderr.Len() > 0) { // diff exits non-zero with only stdout, which is no failure
 		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+stderr.String()), " "))
 	}
 	for line := range strings.Lines(stderr.String()) {

@@ -23,7 +23,7 @@ const (
 type attempts struct {
 	mu   sync.Mutex
 	seed maphash.Seed
-	all  map[string][]time.Time // the times of failures, by address or by "@" and a bucket number
+	all  map[string][]time.Time // the times of failures, oldest first, by client address or by account bucket ("@17")
 }
 
 // bucket returns the key under which an account's failures are counted. Unknown names are counted too, so that the
@@ -39,15 +39,15 @@ func (a *attempts) bucket(account string) string {
 func (a *attempts) wait(from, account string, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return max(a.until(from, maxPerAddress, now), a.until(a.bucket(account), maxPerAccount, now))
+	return max(a.waitFor(from, maxPerAddress, now), a.waitFor(a.bucket(account), maxPerAccount, now))
 }
 
-func (a *attempts) until(key string, most int, now time.Time) time.Duration {
+func (a *attempts) waitFor(key string, limit int, now time.Time) time.Duration {
 	recent := a.recent(key, now)
-	if len(recent) < most {
+	if len(recent) < limit {
 		return 0
 	}
-	return recent[len(recent)-most].Add(attemptWindow).Sub(now)
+	return recent[len(recent)-limit].Add(attemptWindow).Sub(now)
 }
 
 func (a *attempts) recent(key string, now time.Time) []time.Time {
@@ -83,8 +83,9 @@ func origin(remote string) string {
 	if err != nil {
 		return host
 	}
-	if addr = addr.Unmap(); addr.Is6() {
-		p, _ := addr.WithZone("").Prefix(64) // 64 is a length of an IPv6 address
+	addr = addr.Unmap()
+	if addr.Is6() {
+		p, _ := addr.WithZone("").Prefix(64) // cannot fail for an IPv6 address
 		return p.String()
 	}
 	return addr.String()

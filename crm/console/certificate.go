@@ -38,13 +38,12 @@ const (
 // certificates loads the console's certificate, reloads it when its files change, and creates one if there is none.
 type certificates struct {
 	dir string
-
 	log *slog.Logger
 
-	mu      sync.Mutex
-	current *tls.Certificate
-	stamps  [2]time.Time // the modification times of the files in use
-	refused [2]time.Time // those of the last invalid pair, which is logged only once
+	mu       sync.Mutex
+	current  *tls.Certificate
+	modTimes [2]time.Time // the modification times of the files in use
+	invalid  [2]time.Time // the modification times of the last files that failed to load, so that the error is logged once
 }
 
 // CheckCertificate loads the certificate in dir as the console does when it starts.
@@ -58,17 +57,18 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cert, key := filepath.Join(c.dir, certificateName), filepath.Join(c.dir, keyName)
-	var stamps [2]time.Time
+	var modTimes [2]time.Time
 	for i, path := range []string{cert, key} {
 		if st, err := os.Stat(path); err == nil {
-			stamps[i] = st.ModTime()
+			modTimes[i] = st.ModTime()
 		}
 	}
-	if c.current != nil && stamps == c.stamps && !needsRenewal(c.current) {
+	if c.current != nil && modTimes == c.modTimes && !needsRenewal(c.current) {
 		return c.current, nil
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
-	if stamps == [2]time.Time{} || err == nil && needsRenewal(&pair) {
+	bothMissing := modTimes == [2]time.Time{}
+	if bothMissing || err == nil && needsRenewal(&pair) {
 		if err = writeSelfSigned(c.dir); err == nil {
 			pair, err = tls.LoadX509KeyPair(cert, key)
 		}
@@ -78,13 +78,13 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if c.current == nil {
 			return nil, err
 		}
-		if c.refused != stamps {
-			c.refused = stamps
+		if c.invalid != modTimes {
+			c.invalid = modTimes
 			c.log.Error("the console continues to use its previous certificate", "err", err)
 		}
 		return c.current, nil
 	}
-	c.current, c.stamps = &pair, stamps
+	c.current, c.modTimes = &pair, modTimes
 	return c.current, nil
 }
 
@@ -93,7 +93,6 @@ func needsRenewal(c *tls.Certificate) bool {
 	return c.Leaf != nil && c.Leaf.Issuer.CommonName == selfSignedIssuer && time.Until(c.Leaf.NotAfter) < renewBefore
 }
 
-// writeSelfSigned creates a key and a self-signed certificate in dir.
 func writeSelfSigned(dir string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -106,21 +105,21 @@ func writeSelfSigned(dir string) error {
 	serial := make([]byte, 16)
 	rand.Read(serial) // never fails
 	now := time.Now()
-	t := &x509.Certificate{
+	template := &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(serial), Subject: pkix.Name{CommonName: selfSignedIssuer},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(selfSignedLifetime), DNSNames: []string{host, "localhost"}, IPAddresses: addresses(),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
 	}
-	cert, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return err
 	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err
 	}
 	return errors.Join(os.MkdirAll(dir, 0o700),
-		renameio.WriteFile(filepath.Join(dir, keyName), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600),
+		renameio.WriteFile(filepath.Join(dir, keyName), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600),
 		renameio.WriteFile(filepath.Join(dir, certificateName), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o644))
 }
 

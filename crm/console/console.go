@@ -31,7 +31,6 @@ import (
 	"systole/crm/service/secret"
 )
 
-// Server is the console's HTTP server.
 type Server struct {
 	// Daemon is the client for the local systoled.
 	Daemon *api.Client
@@ -40,11 +39,11 @@ type Server struct {
 	Env func(string) string
 	Log *slog.Logger
 
-	agents     *ra.Agents // their metadata says which parameters are secret
-	sessions   sessions
-	attempts   attempts
-	checking   chan struct{} // a semaphore: one password is checked at a time
-	runningCrm chan struct{} // a semaphore: one crm command runs at a time
+	agents           *ra.Agents // their metadata says which parameters are secret
+	sessions         sessions
+	attempts         attempts
+	checkingPassword chan struct{} // a semaphore: one password is checked at a time
+	runningCrm       chan struct{} // a semaphore: one crm command runs at a time
 }
 
 //go:embed assets
@@ -55,7 +54,7 @@ const maxBody = 16 << 10
 
 // Handler returns all routes of the console. It must be served only over TLS.
 func (s *Server) Handler() http.Handler {
-	s.checking, s.runningCrm = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.checkingPassword, s.runningCrm = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.agents = ra.New(source.Open(s.Env))
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.asset(w, "index.html") })
@@ -111,7 +110,7 @@ func (s *Server) asset(w http.ResponseWriter, name string) {
 		return
 	}
 	w.Header().Set("Content-Type", mime.TypeByExtension(path.Ext(name)))
-	_, _ = w.Write(text) // a browser that has gone needs no answer
+	_, _ = w.Write(text) // an error means that the browser has disconnected
 }
 
 // identity is the signed-in user's name and CSRF token, for the page.
@@ -121,7 +120,7 @@ type identity struct {
 }
 
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
-	in, err := api.Decode[struct {
+	credentials, err := api.Decode[struct {
 		Name     string `json:"name"`
 		Password string `json:"password"`
 	}](r.Body)
@@ -129,7 +128,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	hash, wait, err := s.verify(r.Context(), origin(r.RemoteAddr), in.Name, []byte(in.Password))
+	hash, wait, err := s.verify(r.Context(), origin(r.RemoteAddr), credentials.Name, []byte(credentials.Password))
 	switch {
 	case err != nil:
 		s.Log.Warn("nobody can sign in to the console", "err", err)
@@ -143,18 +142,18 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusUnauthorized, "incorrect name or password")
 		return
 	}
-	x := s.sessions.begin(in.Name, hash, time.Now())
-	s.Log.Info("signed in to the console", "user", x.name, "from", r.RemoteAddr)
-	http.SetCookie(w, cookie(x.id, int(sessionLife.Seconds())))
-	reply(w, identity{x.name, x.token})
+	sess := s.sessions.begin(credentials.Name, hash, time.Now())
+	s.Log.Info("signed in to the console", "user", sess.name, "from", r.RemoteAddr)
+	http.SetCookie(w, cookie(sess.id, int(sessionLife.Seconds())))
+	reply(w, identity{sess.name, sess.token})
 }
 
 // verify checks a password, and returns the matching hash, nil for a mismatch, or how long the client must wait. Checks
 // run one at a time, so that parallel requests gain no attempts. An unknown account takes as long as a known one.
 func (s *Server) verify(ctx context.Context, from, name string, password []byte) (hash cluster.Secret, wait time.Duration, err error) {
 	select {
-	case s.checking <- struct{}{}:
-		defer func() { <-s.checking }()
+	case s.checkingPassword <- struct{}{}:
+		defer func() { <-s.checkingPassword }()
 	case <-ctx.Done():
 		return nil, 0, context.Cause(ctx)
 	}
@@ -186,20 +185,20 @@ func (s *Server) hash(ctx context.Context, name string) (cluster.Secret, error) 
 
 // session returns a request's session, or nil. It ends a session whose account has a new password or was deleted.
 func (s *Server) session(r *http.Request) *session {
-	x := s.sessions.lookup(r, time.Now())
-	if x == nil {
+	sess := s.sessions.lookup(r, time.Now())
+	if sess == nil {
 		return nil
 	}
-	if hash, err := s.hash(r.Context(), x.name); err == nil && !bytes.Equal(hash, x.hash) {
-		s.sessions.end(x.id)
+	if hash, err := s.hash(r.Context(), sess.name); err == nil && !bytes.Equal(hash, sess.hash) {
+		s.sessions.end(sess.id)
 		return nil
 	}
-	return x // if the daemon is down, it reveals nothing to this session either
+	return sess // keeping the session is safe even if the daemon is down, because then no data can be read
 }
 
 func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
-	if x := s.sessions.lookup(r, time.Now()); x != nil {
-		s.sessions.end(x.id)
+	if sess := s.sessions.lookup(r, time.Now()); sess != nil {
+		s.sessions.end(sess.id)
 	}
 	http.SetCookie(w, cookie("", -1))
 	reply(w, struct{}{})
@@ -211,16 +210,16 @@ const tokenHeader = "X-Systole-Token"
 // signedIn wraps a JSON handler so that it requires a session, and so that its calls to the daemon name the user.
 func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := s.session(r)
-		if x == nil {
+		sess := s.session(r)
+		if sess == nil {
 			refuse(w, http.StatusUnauthorized, "sign in first")
 			return
 		}
-		if r.Method != http.MethodGet && r.Header.Get(tokenHeader) != x.token {
+		if r.Method != http.MethodGet && r.Header.Get(tokenHeader) != sess.token {
 			refuse(w, http.StatusForbidden, "this request did not come from the console's own page; reload the page")
 			return
 		}
-		out, err := f(r.WithContext(asUser(r.Context(), x.name)), x)
+		out, err := f(r.WithContext(asUser(r.Context(), sess.name)), sess)
 		if err != nil {
 			refuse(w, http.StatusConflict, err.Error())
 			return
@@ -236,7 +235,7 @@ func asUser(ctx context.Context, name string) context.Context {
 
 func reply(w http.ResponseWriter, out any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(out) // a browser that has gone needs no answer
+	_ = json.NewEncoder(w).Encode(out) // an error means that the browser has disconnected
 }
 
 func refuse(w http.ResponseWriter, status int, why string) {

@@ -28,14 +28,14 @@ func (s *Server) masked(ctx context.Context) (*cib.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	marks := redact.Recorded(c.Root(), func(agent resources.AgentID) []string {
+	secretParams := redact.Recorded(c.Root(), func(agent resources.AgentID) []string {
 		m, err := s.agents.Metadata(ctx, agent)
 		if err != nil {
 			return nil
 		}
 		return transition.NewParamRules(m).Private()
 	})
-	return redact.Find(c.Root(), marks).Mask(c.Root()), nil
+	return redact.Find(c.Root(), secretParams).Mask(c.Root()), nil
 }
 
 // statements returns the selected objects of the configuration in crm syntax, or all objects without a selection.
@@ -67,11 +67,11 @@ func (s *Server) configuration(r *http.Request, _ *session) (any, error) {
 // ResourceDetails is the response of GET /resource. It covers a resource and all its members.
 type ResourceDetails struct {
 	Description string `json:"description,omitempty"`
-	// Started is the time of the last start on each node where it runs.
+	// Started is the time at which the resource last entered a role (see roleChanges), by node.
 	Started    map[string]time.Time `json:"started"`
 	FailCounts []display.FailCount  `json:"fail_counts"`
 	Failures   []display.Operation  `json:"failures"`
-	// Configuration has its own statements, and those that name it.
+	// Configuration has the crm statements that define the resource and its members, and those that refer to it.
 	Configuration []string `json:"configuration"`
 }
 
@@ -85,21 +85,21 @@ func (s *Server) resource(r *http.Request, _ *session) (any, error) {
 	if e == nil {
 		return nil, errors.New("there is no resource " + id + " any more")
 	}
-	selection, parts := []string{"related:" + e.ID()}, map[string]bool{}
-	for x := range cib.All(e) {
-		if x == e || x.Name() == "primitive" || x.Name() == "group" {
-			selection, parts[x.ID()] = append(selection, x.ID()), true
+	selection, ids := []string{"related:" + e.ID()}, map[string]bool{}
+	for member := range cib.All(e) {
+		if member == e || member.Name() == "primitive" || member.Name() == "group" {
+			selection, ids[member.ID()] = append(selection, member.ID()), true
 		}
 	}
-	v := display.View{Status: status.Unpack(root, time.Now())}
-	b := v.Board()
+	view := display.View{Status: status.Unpack(root, time.Now())}
+	board := view.Board()
 	out := ResourceDetails{
 		Description: e.Get("description"), Started: map[string]time.Time{},
-		FailCounts: slices.DeleteFunc(b.FailCounts, func(f display.FailCount) bool { return !parts[primitiveOf(f.Resource)] }),
-		Failures:   slices.DeleteFunc(b.Failures, func(f display.Operation) bool { return !parts[primitiveOf(f.Resource)] }),
+		FailCounts: slices.DeleteFunc(board.FailCounts, func(f display.FailCount) bool { return !ids[primitiveOf(f.Resource)] }),
+		Failures:   slices.DeleteFunc(board.Failures, func(f display.Operation) bool { return !ids[primitiveOf(f.Resource)] }),
 	}
-	for _, op := range v.Operations() {
-		if parts[primitiveOf(op.Resource)] && slices.Contains(roleChanges, resources.Action(op.Operation)) && op.Time.After(out.Started[op.Node]) {
+	for _, op := range view.Operations() {
+		if ids[primitiveOf(op.Resource)] && slices.Contains(roleChanges, resources.Action(op.Operation)) && op.Time.After(out.Started[op.Node]) {
 			out.Started[op.Node] = op.Time
 		}
 	}

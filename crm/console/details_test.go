@@ -44,7 +44,7 @@ func TestEventFilters(t *testing.T) {
 	p := open(t)
 	p.signIn()
 	p.daemon.change(func() {
-		for i := range 2 * eventsShown {
+		for i := range 2 * maxEvents {
 			p.daemon.events = append(p.daemon.events, api.HistoryEvent{Text: fmt.Sprint(i), Time: at.Add(time.Duration(i) * time.Second), Warning: i == 1})
 		}
 		p.daemon.events[2].Kind = api.EventProblem

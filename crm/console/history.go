@@ -13,8 +13,8 @@ import (
 
 // This file serves the cluster's events and the history of its configuration.
 
-// eventsShown is the most events that one response has.
-const eventsShown = 300
+// maxEvents is the most events that one response has.
+const maxEvents = 300
 
 // Events is the response of GET /events, newest first. More is true if older events match too.
 type Events struct {
@@ -24,13 +24,13 @@ type Events struct {
 
 // events serves GET /events, with the filters since, until, node, resource and important; last lowers the limit.
 func (s *Server) events(r *http.Request, _ *session) (any, error) {
-	most, important := eventsShown, r.FormValue("important") != ""
+	count, important := maxEvents, r.FormValue("important") != ""
 	if n, err := strconv.Atoi(r.FormValue("last")); err == nil && n > 0 {
-		most = min(most, n)
+		count = min(count, n)
 	}
 	q := api.EventQuery{Resource: r.FormValue("resource"), Node: r.FormValue("node")}
 	if !important {
-		q.Last = most + 1
+		q.Last = count + 1 // one extra shows whether there are more; the filter "important" is applied below, so it needs all
 	}
 	for name, limit := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
 		if text := r.FormValue(name); text != "" && limit.UnmarshalText([]byte(text)) != nil {
@@ -38,10 +38,10 @@ func (s *Server) events(r *http.Request, _ *session) (any, error) {
 		}
 	}
 	all, err := s.Daemon.Events(r.Context(), q)
-	// The end of a problem is no warning, but without it the problem would seem to last.
+	// Important events are the warnings and all problem events. Without the event that ends it, a problem would seem to go on.
 	all = slices.DeleteFunc(all, func(e api.HistoryEvent) bool { return important && !e.Warning && e.Kind != api.EventProblem })
 	slices.Reverse(all)
-	return Events{all[:min(most, len(all))], len(all) > most}, err
+	return Events{all[:min(count, len(all))], len(all) > count}, err
 }
 
 // Change is one version of the configuration. Its field What has the text of the change's event, if that is still kept.

@@ -31,7 +31,7 @@ type snapshot struct {
 	status   api.Status
 	cib      *cib.CIB
 	problems []problem.Problem
-	failover string
+	failover string // one line on what would happen if a node failed
 }
 
 // readSnapshot fetches the state for the user in ctx. It reuses the CIB of last if nothing has been committed since.
@@ -72,50 +72,51 @@ func (s *Server) overview(ctx context.Context) (Overview, error) {
 
 func overviewOf(snap snapshot, now time.Time) Overview {
 	c := snap.cib
-	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
-	p := buildOverview(v.Board(), health.HealthyHeadline(v.Status), snap.status, snap.problems)
-	p.Failover = snap.failover
-	p.Farm = lvs.FarmText(v.Status)
-	for i := range p.Rows {
-		p.Rows[i].Moved = len(change.ManualConstraints(c.Root(), p.Rows[i].ID)) > 0
+	view := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
+	overview := buildOverview(view.Board(), health.HealthyHeadline(view.Status), snap.status, snap.problems)
+	overview.Failover = snap.failover
+	overview.Farm = lvs.FarmText(view.Status)
+	for i := range overview.Rows {
+		overview.Rows[i].Moved = len(change.ManualConstraints(c.Root(), overview.Rows[i].ID)) > 0
 	}
-	return p
+	return overview
 }
 
 // live streams the [Overview] as server-sent events until the browser disconnects or the session ends. Every poll sends
 // a heartbeat, and the overview only if it has changed.
 func (s *Server) live(w http.ResponseWriter, r *http.Request) {
-	x := s.session(r)
-	if x == nil {
+	sess := s.session(r)
+	if sess == nil {
 		refuse(w, http.StatusUnauthorized, "sign in first")
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	changes := s.changes(ctx) // not as the user: only wake-ups are used, so no access list has to be read
-	ctx = asUser(ctx, x.name)
+	changes := s.changes(ctx) // watches as the console itself, not as the user: only the fact of a commit is used
+	ctx = asUser(ctx, sess.name)
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
 	var snap snapshot
-	var last string
-	for s.session(r) == x {
-		var next string
+	var lastEvent string
+	for s.session(r) == sess {
+		var nextEvent string
 		var err error
 		if snap, err = s.readSnapshot(ctx, snap); err != nil {
-			next = errorEvent(err)
+			nextEvent = errorEvent(err)
 		} else {
-			next = event("picture", overviewOf(snap, time.Now()))
+			nextEvent = event("picture", overviewOf(snap, time.Now()))
 		}
 		now := time.Now()
 		text := event("beat", heartbeat{now, snap.status.Index})
-		if next != last {
-			text += next
+		if nextEvent != lastEvent {
+			text += nextEvent
 		}
-		last = next
-		_ = out.SetWriteDeadline(now.Add(writeTimeout)) // a test's recorder has none
+		lastEvent = nextEvent
+		_ = out.SetWriteDeadline(now.Add(writeTimeout)) // fails only for a test's recorder, which has no deadlines
 		if _, err := w.Write([]byte(text)); err != nil || out.Flush() != nil {
 			return
 		}
+		// Wait at least minUpdateInterval, and then until the next commit or heartbeat.
 		if !wake.Sleep(ctx, minUpdateInterval) || !wake.Doze(ctx, heartbeatInterval-minUpdateInterval, changes) {
 			return
 		}
@@ -137,7 +138,7 @@ func errorEvent(err error) string {
 }
 
 func event(name string, data any) string {
-	text, _ := json.Marshal(data) // plain data
+	text, _ := json.Marshal(data) // cannot fail for the types that are sent
 	return "event: " + name + "\ndata: " + string(text) + "\n\n"
 }
 
@@ -152,7 +153,7 @@ func (s *Server) changes(ctx context.Context) <-chan struct{} {
 				}
 				select {
 				case c <- struct{}{}:
-				default: // one is waiting already
+				default: // a signal is already pending
 				}
 			}
 			wake.Sleep(ctx, heartbeatInterval)

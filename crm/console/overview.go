@@ -26,7 +26,7 @@ const (
 	Off  Level = "off"  // does not run
 	Old  Level = "old"  // the last known state; this node cannot see the current one
 	Busy Level = "busy" // the cluster is working on it
-	Warn Level = "warn" // degraded, or held by a person
+	Warn Level = "warn" // degraded, or put into maintenance
 	Bad  Level = "bad"  // a service is down, or may be
 )
 
@@ -44,14 +44,14 @@ func levelOf(p problem.Problem) Level {
 // Overview is everything that the first page shows.
 type Overview struct {
 	Cluster  string    `json:"cluster"`
-	Node     string    `json:"node"` // the one that answers
+	Node     string    `json:"node"` // the node that serves this console
 	DC       string    `json:"dc"`
 	Version  string    `json:"version"` // of the configuration
 	ReadOnly bool      `json:"read_only"`
 	Level    Level     `json:"level"`
 	Headline string    `json:"headline"`
 	Problems []Problem `json:"problems"` // worst first
-	// Incidents are what the page lists, the worst first.
+	// Incidents group the problems by service or node, the worst first. The page lists these.
 	Incidents []Incident `json:"incidents"`
 	// Notes are the daemon's warnings. They do not count for the headline.
 	Notes []string `json:"notes,omitempty"`
@@ -61,7 +61,7 @@ type Overview struct {
 	// Pair describes the state of a two-node cluster.
 	Pair     string `json:"pair,omitempty"`
 	Failover string `json:"failover,omitempty"` // the forecast in one line
-	Farm     string `json:"farm,omitempty"`     // who does what in a web farm
+	Farm     string `json:"farm,omitempty"`     // one line on the nodes' roles in a load-balanced web farm
 }
 
 // Problem is one of the daemon's problems, with what the page adds to it.
@@ -76,7 +76,7 @@ type Problem struct {
 
 // Incident groups the problems of one service or node.
 type Incident struct {
-	Key     string    `json:"id"` // that of its worst problem
+	Key     string    `json:"id"` // the key of the incident's worst problem
 	Level   Level     `json:"level"`
 	Summary string    `json:"summary"`
 	Since   time.Time `json:"since,omitzero"`
@@ -117,7 +117,7 @@ type Node struct {
 	State string `json:"state"`
 	// AsOf is the time of the column's data if its level is [Old].
 	AsOf time.Time `json:"as_of,omitzero"`
-	// Host is where its console would be; empty for a node without a daemon.
+	// Host is the address for a link to that node's console; empty for a node without a daemon.
 	Host        string `json:"host,omitempty"`
 	Online      bool   `json:"online,omitempty"`
 	Standby     bool   `json:"standby,omitempty"`
@@ -125,13 +125,13 @@ type Node struct {
 	// Unready has the keys of the problems that make this node a bad target for a move, whichever resource they concern.
 	Unready []string `json:"unready,omitempty"`
 
-	unknown bool // nobody knows what it runs
+	unknown bool // the node is lost and not fenced, so its resources may still be running
 }
 
 // Row is a resource. A group or clone comes before its members.
 type Row struct {
 	ID    string `json:"id"`
-	Name  string `json:"name"` // for people
+	Name  string `json:"name"` // the name to display
 	Kind  string `json:"kind"`
 	Agent string `json:"agent,omitempty"`
 	Label string `json:"label,omitempty"` // its addresses and units
@@ -140,7 +140,7 @@ type Row struct {
 	Parts []string `json:"parts"`
 	// Level is that of its worst problem, if it has one.
 	Level Level  `json:"level"`
-	State string `json:"state,omitempty"` // what the cells do not say
+	State string `json:"state,omitempty"` // the state of the resource as a whole, such as "stopped on purpose"
 	// Stopped, Unmanaged, Moved (or banned from a node) and Failed are states for which the page offers an undo button.
 	Stopped   bool   `json:"stopped,omitempty"`
 	Unmanaged bool   `json:"unmanaged,omitempty"`
@@ -156,47 +156,47 @@ type Cell struct {
 	Lag   *int   `json:"lag,omitempty"` // of a database replica, in seconds
 }
 
-// buildOverview combines the cluster's state with the daemon's status and problems. calm is the headline without problems.
-func buildOverview(b display.Board, calm string, st api.Status, problems []problem.Problem) Overview {
-	p := Overview{
-		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: b.Version[:strings.LastIndex(b.Version, ".")], ReadOnly: st.ReadOnly,
+// buildOverview combines the cluster's state with the daemon's status and problems. healthy is the headline if all is well.
+func buildOverview(board display.Board, healthy string, st api.Status, problems []problem.Problem) Overview {
+	overview := Overview{
+		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: board.Version[:strings.LastIndex(board.Version, ".")], ReadOnly: st.ReadOnly,
 		Problems: []Problem{}, Notes: problem.Unquoted(problems, st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
 	}
-	if b.Danger != "" {
-		p.Notes = append(p.Notes, "Data is not protected: "+b.Danger)
+	if board.Danger != "" {
+		overview.Notes = append(overview.Notes, "Data is not protected: "+board.Danger)
 	}
 	if st.Pair != nil {
-		p.Pair = "Pair: " + pair.Describe(st.Pair.State, st.Pair.Peer) + "."
+		overview.Pair = "Pair: " + pair.Describe(st.Pair.State, st.Pair.Peer) + "."
 	}
-	for _, x := range problems {
-		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), incident.AdviceOn(x), requestFor(x)})
+	for _, p := range problems {
+		overview.Problems = append(overview.Problems, Problem{p, p.ID(), levelOf(p), incident.AdviceOn(p), requestFor(p)})
 	}
-	for _, n := range b.Nodes {
+	for _, n := range board.Nodes {
 		if n.Kind != "ping" {
 			node := nodeOf(n, st, problems)
-			node.Unready = unready(n.Name, b, problems)
-			p.Nodes = append(p.Nodes, node)
+			node.Unready = problemsAgainstMove(n.Name, board, problems)
+			overview.Nodes = append(overview.Nodes, node)
 		}
 	}
-	p.Incidents = incidentsOf(problems)
-	p.Rows = rowsOf(b, p.Nodes, problems)
+	overview.Incidents = incidentsOf(problems)
+	overview.Rows = rowsOf(board, overview.Nodes, problems)
 	switch {
 	case len(problems) > 0:
-		p.Level, p.Headline = p.Incidents[0].Level, p.Incidents[0].Summary
-	case p.Work.Why != "":
-		p.Level, p.Headline = Busy, "The cluster is making changes"
+		overview.Level, overview.Headline = overview.Incidents[0].Level, overview.Incidents[0].Summary
+	case overview.Work.Why != "":
+		overview.Level, overview.Headline = Busy, "The cluster is making changes"
 	default:
-		p.Level, p.Headline = Fine, calm
+		overview.Level, overview.Headline = Fine, healthy
 	}
-	return p
+	return overview
 }
 
-func unready(node string, b display.Board, problems []problem.Problem) (keys []string) {
+func problemsAgainstMove(node string, b display.Board, problems []problem.Problem) (keys []string) {
 	for _, p := range problems {
-		hindered := func(r display.ResourceState) bool {
+		affected := func(r display.ResourceState) bool {
 			return p.SpeaksAgainst(r.ID, node) && !strings.HasPrefix(r.Agent, "stonith:")
 		}
-		if slices.ContainsFunc(b.Resources, hindered) {
+		if slices.ContainsFunc(b.Resources, affected) {
 			keys = append(keys, p.ID())
 		}
 	}
@@ -226,9 +226,9 @@ func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node
 	case n.Standby:
 		out.State, out.Level = "standby", Off
 	}
-	if x, old := problem.Obscuring(problems, st.Node, n.Name); old {
-		out.State, out.Level, out.AsOf, out.Online = "was "+out.State, Old, x.Since, false
-		if slices.Contains(x.Nodes, n.Name) {
+	if cause, outdated := problem.Obscuring(problems, st.Node, n.Name); outdated { // for example, this node has lost quorum
+		out.State, out.Level, out.AsOf, out.Online = "was "+out.State, Old, cause.Since, false
+		if slices.Contains(cause.Nodes, n.Name) {
 			out.State = "LOST"
 		}
 	}

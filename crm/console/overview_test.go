@@ -158,7 +158,7 @@ func TestOnlyServicesMakeANodeUnready(t *testing.T) {
 	b := display.Board{Resources: []display.ResourceState{{ID: "bmc", Agent: "stonith:fence_ipmilan"}, {ID: "pg"}}}
 	problems := []problem.Problem{{Kind: problem.NotReady, Subject: "pg", SeenBy: "a"}, {Kind: problem.NotReady, Subject: "bmc", SeenBy: "b"}}
 	for node, want := range map[string]string{"a": "not-ready:pg@a", "b": ""} {
-		if got := strings.Join(unready(node, b, problems), " "); got != want {
+		if got := strings.Join(problemsAgainstMove(node, b, problems), " "); got != want {
 			t.Errorf("%s: got %q, want %q", node, got, want)
 		}
 	}

@@ -21,13 +21,13 @@ import (
 	"systole/crm/exit"
 )
 
-// Program is the name under which `crm tool` runs the console's process. It is enabled in systole.conf.
+// Program is the name under which `crm tool` runs the console. systoled starts it if systole.conf sets a console address.
 const Program = "console"
 
 // These are the file descriptors that systoled passes: a pipe that closes when the daemon exits, and its log.
 const (
-	lifeline = 3
-	logFile  = 4
+	daemonPipe = 3
+	logFile    = 4
 )
 
 // These limits keep slow or numerous clients from exhausting the server.
@@ -45,15 +45,15 @@ func Run(crm cli.Program) cli.Program {
 	return func(ctx context.Context, stdio *cli.IO, args []string) int {
 		fs := pflag.NewFlagSet(Program, pflag.ContinueOnError)
 		listen, dir := fs.String("listen", "", ""), fs.String("dir", "", "")
-		life := os.NewFile(lifeline, "lifeline")
-		if _, err := life.Stat(); err != nil || fs.Parse(args) != nil || *listen == "" {
+		pipe := os.NewFile(daemonPipe, "lifeline")
+		if _, err := pipe.Stat(); err != nil || fs.Parse(args) != nil || *listen == "" {
 			stdio.Errorf("systoled starts this process when a console address is set in systole.conf, such as console = [::]:7738")
 			return int(exit.Usage)
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go func() {
-			_, _ = io.Copy(io.Discard, life)
+			_, _ = io.Copy(io.Discard, pipe) // returns when the daemon exits
 			cancel()
 		}()
 		log := slog.New(slog.NewJSONHandler(os.NewFile(logFile, "log"), nil)).With("part", Program)
@@ -68,8 +68,8 @@ func Run(crm cli.Program) cli.Program {
 
 // serve serves HTTPS on an address until ctx is done. dir has the certificate.
 func (s *Server) serve(ctx context.Context, address, dir string) error {
-	keys := certificates{dir: dir, log: s.Log}
-	first, err := keys.get(nil)
+	certs := certificates{dir: dir, log: s.Log}
+	cert, err := certs.get(nil)
 	if err != nil {
 		return err
 	}
@@ -78,13 +78,14 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 		return err
 	}
 	srv := &http.Server{
-		Handler: s.Handler(), TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: keys.get},
+		Handler: s.Handler(), TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: certs.get},
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: 16 << 10,
 		ErrorLog:    slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug), // failed handshakes of port scanners
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
-	defer context.AfterFunc(ctx, func() { srv.Close() })()
-	s.Log.Info("serving the console", "addr", l.Addr().String(), "certificate", fingerprint(first))
+	stop := context.AfterFunc(ctx, func() { srv.Close() })
+	defer stop()
+	s.Log.Info("serving the console", "addr", l.Addr().String(), "certificate", fingerprint(cert))
 	if err := srv.ServeTLS(netutil.LimitListener(l, maxConnections), "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -93,13 +94,14 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 
 // bind listens on an address, and retries until bindTimeout.
 func bind(ctx context.Context, address string) (net.Listener, error) {
-	for end := time.Now().Add(bindTimeout); ; {
+	deadline := time.Now().Add(bindTimeout)
+	for {
 		l, err := net.Listen("tcp", address)
-		if err == nil || time.Now().After(end) || !wake.Sleep(ctx, 100*time.Millisecond) {
-			if err != nil {
-				return nil, fmt.Errorf("console = %s in systole.conf: %w", address, err)
-			}
+		if err == nil {
 			return l, nil
+		}
+		if time.Now().After(deadline) || !wake.Sleep(ctx, 100*time.Millisecond) {
+			return nil, fmt.Errorf("console = %s in systole.conf: %w", address, err)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // These constants limit how long sessions last, and how many there are.
 const (
-	sessionIdle = time.Hour // without a request; an open page makes some
+	sessionIdle = time.Hour // the longest time without a request; an open page keeps its session alive
 	sessionLife = 12 * time.Hour
 	maxSessions = 256
 )
@@ -22,7 +22,7 @@ const cookieName = "__Host-systole"
 // session is one sign-in of a user. It is immutable.
 type session struct {
 	id, name string
-	hash     cluster.Secret // of the password
+	hash     cluster.Secret // the password's hash at sign-in; a new password ends the session
 	token    string         // proves that a request comes from the console's own page
 	since    time.Time
 }
@@ -36,7 +36,7 @@ type sessions struct {
 
 // begin creates a session. At the limit, it ends the least recently used one.
 func (s *sessions) begin(name string, hash cluster.Secret, now time.Time) *session {
-	x := &session{id: rand.Text(), name: name, hash: hash, token: rand.Text(), since: now}
+	sess := &session{id: rand.Text(), name: name, hash: hash, token: rand.Text(), since: now}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all == nil {
@@ -53,8 +53,8 @@ func (s *sessions) begin(name string, hash cluster.Secret, now time.Time) *sessi
 	if len(s.all) >= maxSessions {
 		s.drop(oldest)
 	}
-	s.all[x.id], s.seen[x.id] = x, now
-	return x
+	s.all[sess.id], s.seen[sess.id] = sess, now
+	return sess
 }
 
 func (s *sessions) expired(id string, now time.Time) bool {
@@ -74,16 +74,16 @@ func (s *sessions) lookup(r *http.Request, now time.Time) *session {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.all[c.Value]
-	if x == nil {
+	sess := s.all[c.Value]
+	if sess == nil {
 		return nil
 	}
-	if s.expired(x.id, now) {
-		s.drop(x.id)
+	if s.expired(sess.id, now) {
+		s.drop(sess.id)
 		return nil
 	}
-	s.seen[x.id] = now
-	return x
+	s.seen[sess.id] = now
+	return sess
 }
 
 func (s *sessions) end(id string) {

@@ -1,6 +1,5 @@
-// Package account defines who may sign in to the console: a name, and the hash of a
-// password that is kept with the cluster's secrets, never in the CIB. What somebody may
-// do is not decided here but by the access lists (crm/acl).
+// Package account validates the console's account names, and hashes and checks their passwords. The hashes are stored with the
+// cluster's secrets, never in the CIB. The access lists (crm/acl), not this package, decide what an account may do.
 package account
 
 import (
@@ -21,7 +20,7 @@ import (
 // namePattern matches the account names that are safe in access lists. It is compiled on use, to keep every tool's start fast.
 const namePattern = `^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`
 
-// Check refuses a name that cannot be an account's.
+// Check returns an error if name is not a valid account name.
 func Check(name string) error {
 	if ok, err := regexp.MatchString(namePattern, name); err != nil || !ok {
 		return exit.Errorf(exit.Usage, "%q is not a valid account name: use up to 64 letters, digits and . _ @ -", name)
@@ -29,7 +28,7 @@ func Check(name string) error {
 	return nil
 }
 
-// Key is where the hash of an account is kept.
+// Key returns the key under which the secret store has an account's password hash.
 func Key(name string) secret.Key { return secret.Key{Resource: secret.Accounts, Parameter: name} }
 
 // These are the limits of a password: the minimum in characters, the maximum in bytes. Twelve characters are enough,
@@ -71,16 +70,16 @@ func sum(password, salt []byte) []byte {
 // does not reveal which accounts exist.
 func Matches(hash cluster.Secret, password []byte) bool {
 	salt, want := make([]byte, saltLen), make([]byte, hashLen)
-	known := len(hash) == len(hashPrefix)+encoding.EncodedLen(saltLen)+1+encoding.EncodedLen(hashLen) && string(hash[:len(hashPrefix)]) == hashPrefix
-	if known {
+	valid := len(hash) == len(hashPrefix)+encoding.EncodedLen(saltLen)+1+encoding.EncodedLen(hashLen) && string(hash[:len(hashPrefix)]) == hashPrefix
+	if valid {
 		rest := hash[len(hashPrefix):]
-		cut := encoding.EncodedLen(saltLen)
-		_, err1 := encoding.Decode(salt, rest[:cut])
-		_, err2 := encoding.Decode(want, rest[cut+1:])
-		known = err1 == nil && err2 == nil
+		saltEnd := encoding.EncodedLen(saltLen)
+		_, err1 := encoding.Decode(salt, rest[:saltEnd])
+		_, err2 := encoding.Decode(want, rest[saltEnd+1:])
+		valid = err1 == nil && err2 == nil
 	}
 	if len(password) > maxPasswordLen {
-		password, known = nil, false
+		password, valid = nil, false
 	}
-	return subtle.ConstantTimeCompare(sum(password, salt), want) == 1 && known
+	return subtle.ConstantTimeCompare(sum(password, salt), want) == 1 && valid
 }

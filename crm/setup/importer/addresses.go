@@ -47,30 +47,30 @@ func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 	return a.Unmap(), nil
 }
 
-// AddrPort parses ADDRESS[:PORT], with an IPv6 address in brackets. has is true if there was a port.
-func (r *Report) AddrPort(at Place, s string) (ap netip.AddrPort, has bool, err error) {
+// AddrPort parses ADDRESS[:PORT], with an IPv6 address in brackets. A host name is resolved, which is noted at the line at.
+func (r *Report) AddrPort(at Place, s string) (ap netip.AddrPort, hasPort bool, err error) {
 	host, port := s, ""
 	isBareIPv6 := !strings.HasPrefix(s, "[") && strings.Count(s, ":") > 1
 	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") && !isBareIPv6 {
-		host, port, has = s[:i], s[i+1:], true
+		host, port, hasPort = s[:i], s[i+1:], true
 	}
 	a, err := r.addr(at, host)
 	if err != nil {
-		return ap, has, err
+		return ap, hasPort, err
 	}
 	var n uint16
-	if has {
+	if hasPort {
 		n, err = Port(port)
 	}
-	return netip.AddrPortFrom(a, n), has, err
+	return netip.AddrPortFrom(a, n), hasPort, err
 }
 
-// PrefixLength parses a prefix length such as 24, or a netmask such as 255.255.255.0, for the address of.
-func PrefixLength(s string, of netip.Addr) (int, error) {
-	if n, err := strconv.Atoi(s); err == nil && n >= 0 && n <= of.BitLen() {
+// PrefixLength parses a prefix length such as 24, or a netmask such as 255.255.255.0, for the address family of addr.
+func PrefixLength(s string, addr netip.Addr) (int, error) {
+	if n, err := strconv.Atoi(s); err == nil && n >= 0 && n <= addr.BitLen() {
 		return n, nil
 	}
-	if mask, err := netip.ParseAddr(s); err == nil && of.Is4() && mask.Is4() {
+	if mask, err := netip.ParseAddr(s); err == nil && addr.Is4() && mask.Is4() {
 		b := mask.As4()
 		if ones, size := net.IPMask(b[:]).Size(); size != 0 {
 			return ones, nil

@@ -32,7 +32,7 @@ type Sync struct {
 // Service is a virtual service. Its first statement is "virtual", and the others are its servers and checks.
 type Service struct {
 	At    Place
-	Addr  netip.Addr // of clients' packets; invalid for a firewall mark
+	Addr  netip.Addr // the virtual IP; zero for a service that is selected by a firewall mark
 	Lines []Statement
 }
 
@@ -40,7 +40,7 @@ type Service struct {
 type Word struct {
 	At   Place
 	Text string
-	// Silent words are not written, but mark their source line as imported: a default, or a part of another word.
+	// Silent is true for a word that is not written, but only marks its source line as imported, such as the default weight=1.
 	Silent bool
 }
 
@@ -90,7 +90,7 @@ func (s Service) Name() string {
 
 // Define adds the director to a configuration, and reports its source lines as imported. Without connection sync, it returns a
 // primitive to put into a group. With sync, the standby must run it too, so it returns a promotable clone, for [Config.Follow].
-func (d Director) Define(c *Config, r *Report, id string) (member string, promotable bool) {
+func (d Director) Define(c *Config, r *Report, id string) (resourceID string, promotable bool) {
 	var lines []string
 	add := func(s Statement) {
 		lines = append(lines, s.String())

@@ -14,7 +14,7 @@ import (
 type File struct {
 	Name string
 	Text string
-	// Guessed is a file that an [Opener] found only by the end of its path.
+	// Guessed is true if nothing was at the requested path, and the [Opener] chose a file whose path ends the same way.
 	Guessed bool
 	// NotExecutable is true if the [Opener] knows that the file has no execute permission.
 	NotExecutable bool
@@ -45,8 +45,8 @@ type Result struct {
 // Config is a configuration under construction: objects in the order in which they were defined.
 type Config struct {
 	objects  []Object
-	index    map[string]int // of objects, by id
-	numbers  map[string]int // the last suffix that was used to make an ID unique
+	index    map[string]int // the position in objects, by ID
+	numbers  map[string]int // for each requested ID, the last numeric suffix that was added to make it unique
 	verbatim string         // text that precedes the objects
 }
 
@@ -66,8 +66,9 @@ func (c *Config) Define(o Object) (id string) {
 		c.index, c.numbers = map[string]int{}, map[string]int{}
 	}
 	wanted := SanitizeID(o.ID)
-	for id = wanted; c.Defined(id); id = fmt.Sprintf("%s-%d", wanted, c.numbers[wanted]) {
+	for id = wanted; c.Defined(id); {
 		c.numbers[wanted] = max(2, c.numbers[wanted]+1)
+		id = fmt.Sprintf("%s-%d", wanted, c.numbers[wanted])
 	}
 	o.ID, c.index[id] = id, len(c.objects)
 	c.objects = append(c.objects, o)
@@ -96,7 +97,7 @@ func (c *Config) Objects() []Object { return slices.Clone(c.objects) }
 // optionSets are the kinds of objects whose ID is followed by a colon.
 var optionSets = map[string]bool{"property": true, "rsc_defaults": true, "op_defaults": true}
 
-// Text is the configuration as crm configure reads it (load update FILE).
+// Text returns the configuration in the form that "crm configure load update FILE" reads.
 func (c *Config) Text() string {
 	var b strings.Builder
 	b.WriteString(c.verbatim)
@@ -114,7 +115,7 @@ func (c *Config) Text() string {
 	return b.String()
 }
 
-// Script is the configuration as crm -f runs it, under a heading.
+// Script returns heading, followed by the configuration as a script for "crm -f".
 func (c *Config) Script(heading string) string {
 	if len(c.objects) == 0 && c.verbatim == "" {
 		return heading

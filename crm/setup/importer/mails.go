@@ -15,7 +15,7 @@ type Mails struct {
 	To           []Word // each is one address or several
 	From, Server Word
 	Timeout      Word // in whole seconds
-	// Wanted has the source's switches for email, each "yes" or "no". Without any, email is on.
+	// Wanted has the source's on/off settings, such as smtp_alert, as "yes" or "no". Email is on unless all of them are "no".
 	Wanted []Word
 	// Servers is true if email about individual real servers is on, whatever Wanted says.
 	Servers bool
@@ -25,50 +25,50 @@ type Mails struct {
 type recipient struct {
 	Word
 	attributes Statement // the server and the sender
-	wanted     bool
+	wanted     bool      // false: the recipient is written with enabled=false
 }
 
 // DefineMails merges the email settings of all sources into one alert. An address that appears several times gets each
 // email once, with the server and the sender of its first source.
 func (c *Config) DefineMails(r *Report, all []Mails) {
-	var to []recipient
-	known := map[string]int{} // the index in to, by address
-	usual := int(alerts.DefaultTimeout.Seconds())
-	timeout := usual
+	var recipients []recipient
+	known := map[string]int{} // the index in recipients, by address
+	defaultSeconds := int(alerts.DefaultTimeout.Seconds())
+	timeout := defaultSeconds
 	for _, m := range all {
-		own := m.recipients(r)
-		if len(own) == 0 {
+		listed := m.recipients(r)
+		if len(listed) == 0 {
 			continue
 		}
-		r.Changed(own[0].At, "these recipients will still get email about real servers, and will now also get email about the cluster's nodes and resources")
-		for _, a := range own {
-			i, twice := known[a.Text]
-			if !twice {
-				i, known[a.Text] = len(to), len(to)
-				to = append(to, a)
+		r.Changed(listed[0].At, "these recipients will still get email about real servers, and will now also get email about the cluster's nodes and resources")
+		for _, a := range listed {
+			i, duplicate := known[a.Text]
+			if !duplicate {
+				i, known[a.Text] = len(recipients), len(recipients)
+				recipients = append(recipients, a)
 			}
-			to[i].wanted = to[i].wanted || a.wanted
-			a.report(r, to[i])
+			recipients[i].wanted = recipients[i].wanted || a.wanted
+			a.report(r, recipients[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "this timeout now limits the total time for all delivery attempts: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "this timeout now limits the total time for all delivery attempts: the cluster keeps trying to deliver an email for up to %ds", max(defaultSeconds, n))
 			timeout = max(timeout, n)
 		}
 	}
-	if len(to) == 0 {
+	if len(recipients) == 0 {
 		return
 	}
 	words := []string{"mail"}
-	if len(to[0].attributes) > 0 {
-		words = append(words, Break, "attributes", to[0].attributes.String())
+	if len(recipients[0].attributes) > 0 {
+		words = append(words, Break, "attributes", recipients[0].attributes.String())
 	}
-	if timeout > usual {
+	if timeout > defaultSeconds {
 		words = append(words, Break, "meta", fmt.Sprintf("timeout=%ds", timeout))
 	}
-	for _, a := range to {
+	for _, a := range recipients {
 		words = append(words, Break, "to", Quote(a.Text))
-		if how := a.attributes.String(); how != "" && how != to[0].attributes.String() {
-			words = append(words, "attributes", how)
+		if attributes := a.attributes.String(); attributes != "" && attributes != recipients[0].attributes.String() {
+			words = append(words, "attributes", attributes)
 		}
 		if !a.wanted {
 			words = append(words, "meta", "enabled=false")
@@ -97,9 +97,9 @@ func (m Mails) recipients(r *Report) (out []recipient) {
 		}
 	}
 	if len(out) > 0 {
-		how, wanted := m.attributes(r), m.wanted(r)
+		attributes, wanted := m.attributes(r), m.wanted(r)
 		for i := range out {
-			out[i].attributes, out[i].wanted = how, wanted
+			out[i].attributes, out[i].wanted = attributes, wanted
 		}
 	}
 	return out

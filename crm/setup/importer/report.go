@@ -64,24 +64,24 @@ type Line struct {
 // Report records the outcome of every source line. Importers mark the lines as they go, and call [Report.Finish].
 type Report struct {
 	Names Resolver // nil resolves no names
-	// Unfinished are the fence devices that lack a parameter.
+	// Unfinished has the IDs of the imported fence devices that cannot work until the user adds a parameter.
 	Unfinished []string
 
 	lines   []Line
 	index   map[Place]int
-	secrets []string
+	secrets []string // passwords that Finish masks in comments
 }
 
-// Add adds the lines of a file to the report as unread, unless the file is already there. marks are the characters that
+// Add adds the lines of a file to the report as unread, unless the file is already there. commentChars are those that
 // begin a comment. It returns the text to parse: decoded, and with garbled lines blanked (see [plaintext]).
-func (r *Report) Add(f File, marks string) File {
+func (r *Report) Add(f File, commentChars string) File {
 	if r.index == nil {
 		r.index = map[Place]int{}
 	}
 	lines := File{Text: string(plaintext.Read([]byte(f.Text)))}.Lines()
-	_, again := r.index[Place{f.Name, 1}]
+	_, alreadyAdded := r.index[Place{f.Name, 1}]
 	for i, text := range lines {
-		code := Uncommented(text, marks)
+		code := Uncommented(text, commentChars)
 		comment := plaintext.Comment(text[len(code):])
 		l := Line{Place: Place{f.Name, i + 1}, Text: masked(plaintext.Comment(code), comment)}
 		text = plaintext.Typed(code)
@@ -96,7 +96,7 @@ func (r *Report) Add(f File, marks string) File {
 			l.Outcome, l.Notes = Unsupported, []string{msg}
 			lines[i] = ""
 		}
-		if !again {
+		if !alreadyAdded {
 			r.index[l.Place] = len(r.lines)
 			r.lines = append(r.lines, l)
 		}
@@ -104,11 +104,11 @@ func (r *Report) Add(f File, marks string) File {
 	return File{Name: f.Name, Text: strings.Join(lines, "\n")}
 }
 
-// Uncommented returns a line up to the first of marks that is not quoted. A ' after a letter, or an unclosed quote, is text.
-func Uncommented(s, marks string) string {
+// Uncommented cuts a line at its first unquoted comment character. An apostrophe (it's) or an unclosed quote quotes nothing.
+func Uncommented(s, commentChars string) string {
 	for i := 0; i < len(s); i++ {
 		switch {
-		case strings.IndexByte(marks, s[i]) >= 0:
+		case strings.IndexByte(commentChars, s[i]) >= 0:
 			return s[:i]
 		case s[i] == '\\':
 			i++
@@ -191,7 +191,7 @@ func (r *Report) Forget(at Place) {
 	}
 }
 
-// Like gives a line the outcome and the notes of another line with the same meaning.
+// Like copies the outcome and the notes of the line other to the line at, which has the same meaning.
 func (r *Report) Like(at, other Place) {
 	if i, ok := r.index[other]; ok && at != other {
 		l := r.lines[i]

@@ -11,20 +11,20 @@ import (
 // This file keeps passwords out of the report. People paste reports into mails and tickets.
 
 var (
-	// secretSetting is a password behind its keyword, in the files of all programs.
+	// secretSetting matches a keyword and its password, such as "auth_pass x" or "passwd=x", in any of the imported formats.
 	secretSetting = pattern(`(?i)(\bauth_pass\s+|^\s*password\s+|(?:\b|_)(?:pass|passwd|password|secret)\s*=\s*)("[^"]*"|'[^']*'|[^\s"';$][^\s"';]*)`)
-	// deviceLine is a fence device of ha.cf, also in a comment. Any of its parameters may be the password.
+	// deviceLine matches a stonith line of ha.cf, even a commented-out one. Any of its parameters may be the password.
 	deviceLine = pattern(`(?i)((?:^[#\s]*stonith\S*|\bstonith_host)\s+\S+\s+\S+\s+)\S.*`)
 	// secretRemark matches the rest of a comment after a word such as "password".
 	secretRemark = pattern(`(?i)((?:\b|_)(?:pass|passw\w*|passphrase|pwd?|secret|community|credentials?|login)[\s:=]+)\S.*`)
 )
 
-// masked joins the two parts of a line, with all recognisable secrets masked.
+// masked joins a line's code and its comment, with all recognisable secrets masked.
 func masked(code, comment string) string {
-	const keyword = "${1}" + redact.Masked
-	line := code + secretRemark().ReplaceAllString(comment, keyword)
-	line = redact.Text(secretSetting().ReplaceAllString(line, keyword))
-	return deviceLine().ReplaceAllString(line, keyword)
+	const replacement = "${1}" + redact.Masked // each pattern's first group is the text before the secret
+	line := code + secretRemark().ReplaceAllString(comment, replacement)
+	line = redact.Text(secretSetting().ReplaceAllString(line, replacement))
+	return deviceLine().ReplaceAllString(line, replacement)
 }
 
 // Hide masks a secret in its line, and in all comments.

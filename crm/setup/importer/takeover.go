@@ -7,7 +7,7 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file has the cluster options with which a pair takes over as the old site did.
+// This file has the options that tell a two-node cluster what to take over from a lost peer, chosen to match the old software.
 
 type Setting struct{ Name, Value string }
 
@@ -22,7 +22,8 @@ func Words(settings []Setting) (words []string) {
 // TakeAddresses returns the options for load balancers, which take over only addresses.
 func TakeAddresses() []Setting { return []Setting{{"two-node-takeover", "addresses"}} }
 
-// TakeEverything returns the options for a pair that took over without fencing once its peer had been silent for deadtime.
+// TakeEverything returns the options for two nodes that took over without fencing once the peer had been silent for deadtime.
+// ride-out is how long a lost peer is tolerated, and takeover-deadline is when its services start on the surviving node.
 func TakeEverything(deadtime time.Duration) []Setting {
 	b := pair.FromDeadtime(deadtime)
 	return []Setting{{"two-node-takeover", "everything"}, {"ride-out", Span(b.RideOut)}, {"takeover-deadline", Span(b.Wait)}}

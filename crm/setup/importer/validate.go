@@ -102,33 +102,33 @@ func (s *Service) repair(r *Report) bool {
 // essential lists the options that are never dropped, because the service would be a different one without them.
 var essential = []string{"forward", "family"}
 
-// dropOption drops the option whose removal fixes the most errors, from the first faulty line or from the "virtual"
-// line, whose options the servers inherit. Among equals it drops the later one. It returns false if none helps.
-func (s *Service) dropOption(r *Report, found []parseError) bool {
-	best, left := Word{}, len(found)
-	var lines []Statement
-	for _, n := range slices.Compact([]int{0, found[0].line}) {
+// dropOption drops the option whose removal fixes the most errors. It tries the options of the first faulty line, and of the
+// "virtual" line, which the servers inherit. In a tie, it drops the later option. It returns false if no removal helps.
+func (s *Service) dropOption(r *Report, errs []parseError) bool {
+	best, fewestErrors := Word{}, len(errs)
+	var bestLines []Statement
+	for _, n := range slices.Compact([]int{0, errs[0].line}) {
 		for i, w := range s.Lines[n] {
 			name, _, _ := strings.Cut(w.Text, "=")
-			if i < 2 || w.Silent || slices.Contains(essential, name) {
+			if i < 2 || w.Silent || slices.Contains(essential, name) { // the first two words are the keyword and the address
 				continue
 			}
 			without := slices.Clone(s.Lines)
 			without[n] = slices.Delete(slices.Clone(s.Lines[n]), i, i+1)
-			if now := len(parseErrors(without)); now < len(found) && now <= left {
-				best, left, lines = w, now, without
+			if remaining := len(parseErrors(without)); remaining < len(errs) && remaining <= fewestErrors {
+				best, fewestErrors, bestLines = w, remaining, without
 			}
 		}
 	}
-	if lines == nil {
+	if bestLines == nil {
 		return false
 	}
-	r.Unsupported(best.At, "%s is left out: %s", best.Text, s.reason(found[0]))
-	s.Lines = lines
+	r.Unsupported(best.At, "%s is left out: %s", best.Text, s.reason(errs[0]))
+	s.Lines = bestLines
 	return true
 }
 
-// dropLine drops the first faulty line, or else the sorry server, whose errors the parser reports at the "virtual" line.
+// dropLine drops the first faulty line, or else the fallback ("sorry") server, whose errors appear at the "virtual" line.
 func (s *Service) dropLine(r *Report, found []parseError) bool {
 	sorry := slices.IndexFunc(s.Lines, func(l Statement) bool { return l[0].Text == "sorry" })
 	for _, i := range []int{found[0].line, sorry} {
@@ -200,13 +200,13 @@ func (r *Report) Check(words Statement) (Statement, bool) {
 		if err == nil {
 			line := Statement{{At: words[0].At, Text: "check"}, {At: words[0].At, Text: spec.String()}}
 			for _, w := range words[1:] {
-				line = append(line, Word{w.At, w.Text, true})
+				line = append(line, Word{At: w.At, Text: w.Text, Silent: true}) // spec.String has already written the option
 			}
 			return line, true
 		}
 		i := slices.IndexFunc(words[1:], func(w Word) bool {
-			_, left := check.Parse(words.without(w).String())
-			return countErrors(left) < countErrors(err)
+			_, remaining := check.Parse(words.without(w).String())
+			return countErrors(remaining) < countErrors(err)
 		})
 		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 		if i < 0 {

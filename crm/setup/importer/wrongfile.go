@@ -29,10 +29,10 @@ var (
 )
 
 const (
-	smallFile = 8 << 10 // bytes, without comments
+	smallFileSize = 8 << 10 // a file of up to this many bytes, without comments, is never refused
 	// headOfFile is how many bytes, without comments, may come before the first typical line.
-	headOfFile = 256 << 10
-	fewLost    = 100 // lines
+	headOfFile   = 256 << 10
+	maxLostLines = 100 // WrongFile always accepts this many lines that were not imported
 )
 
 // Check refuses a large file that is plainly not of this format, without the cost of importing it.
@@ -52,13 +52,13 @@ func (format Format) Check(f File) error {
 			return nil
 		}
 	}
-	if size <= smallFile {
+	if size <= smallFileSize {
 		return nil
 	}
 	return fmt.Errorf("%s (%d KiB) does not look like %s", f.Name, len(f.Text)>>10, format.name)
 }
 
-// WrongFile returns an error if the report is long, and more than nine lines in ten are lost.
+// WrongFile returns an error if more than maxLostLines lines, and more than nine lines in ten, could not be imported.
 func (r *Report) WrongFile() error {
 	statements := 0
 	for _, l := range r.lines {
@@ -67,7 +67,7 @@ func (r *Report) WrongFile() error {
 		}
 	}
 	lost := r.Lost()
-	if len(lost) <= fewLost || len(lost)*10 <= statements*9 {
+	if len(lost) <= maxLostLines || len(lost)*10 <= statements*9 {
 		return nil
 	}
 	return fmt.Errorf("%d of %d lines cannot be imported; the first is %s: %s", len(lost), statements, lost[0].Place, strings.Join(lost[0].Notes, "; "))

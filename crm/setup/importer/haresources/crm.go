@@ -13,17 +13,17 @@ import (
 type Cluster struct {
 	// Config has the resources that replace pingd.
 	Config importer.Config
-	// Takeover are the options of a pair.
+	// Takeover has the options that say what a node of a two-node cluster does when it loses its peer.
 	Takeover []importer.Setting
 }
 
-// ReadCluster reads and reports src.Cluster, which may be empty. fenced says whether the CIB asks for fencing.
+// ReadCluster imports the ha.cf in src.Cluster, which may be empty. fenced is true if the CIB enables fencing.
 func ReadCluster(src Source, report *importer.Report, fenced bool) Cluster {
 	t := &translator{src: src, report: report, withCIB: true, hadStonith: fenced}
 	if src.Cluster.Text != "" {
 		t.readHaCf(report.Add(src.Cluster, "#"))
 	}
-	if t.pingd.name != "" {
+	if t.pingd.name != "" { // ha.cf starts pingd
 		t.definePings()
 	}
 	return Cluster{Config: t.config, Takeover: t.takeover()}
@@ -32,11 +32,11 @@ func ReadCluster(src Source, report *importer.Report, fenced bool) Cluster {
 // Script translates one resource of the class heartbeat into a primitive with this ID, inside a promotable clone for drbddisk.
 func Script(id, kind string, args []string) (c importer.Config, err error) {
 	if kind == "drbddisk" && len(args) == 1 {
-		defineMirror(&c, id, args[0])
+		defineDRBD(&c, id, args[0])
 		return c, nil
 	}
 	if kind == "drbddisk" {
-		return c, errors.New(noDisk)
+		return c, errors.New(noDRBDName)
 	}
 	if kind == "ldirectord" {
 		return c, errors.New("run crm import ldirectord on " + strings.Join(args, " ") + ", and put the director in this resource's place")

@@ -18,12 +18,12 @@ func (p *lineBuilder) ldirectord(args []string) {
 	}
 	remedy := "run crm import ldirectord on that file, and add the resulting primitive to this line's group, before the virtual IP"
 	if p.src.Open == nil {
-		p.lost("this import does not read %s: %s", name, remedy)
+		p.unsupportedLine("this import does not read %s: %s", name, remedy)
 		return
 	}
 	files, err := p.src.Open(p.src.Resources.Name, name)
 	if err != nil || len(files) == 0 {
-		p.lost("%s cannot be read (%v): %s", name, err, remedy)
+		p.unsupportedLine("%s cannot be read (%v): %s", name, err, remedy)
 		return
 	}
 	for _, f := range files {
@@ -40,7 +40,7 @@ func (p *lineBuilder) syncDaemon(args []string) {
 	if len(args) > 1 {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 || n > 255 {
-			p.lost("LVSSyncDaemonSwap: %q is not a sync id", args[1])
+			p.unsupportedLine("LVSSyncDaemonSwap: %q is not a sync id", args[1])
 			return
 		}
 		p.director.Sync.ID = n
@@ -48,11 +48,12 @@ func (p *lineBuilder) syncDaemon(args []string) {
 	p.changed("the director runs the IPVS connection sync daemons, on interface %s: master on the active node, backup on the others", defaultSyncOn)
 }
 
-// finishDirector makes the director the first member of the line's group or, with connection sync, a clone that it follows.
+// finishDirector defines the line's IPVS director as the group's first member. With connection sync, the director also runs on
+// the standby node, so it becomes a promotable clone instead, and the group runs where that is promoted.
 func (p *lineBuilder) finishDirector() {
 	if len(p.director.Services) == 0 {
 		if p.director.Sync.Interface != "" {
-			p.lost("LVSSyncDaemonSwap has no effect without an ldirectord on the same line")
+			p.unsupportedLine("LVSSyncDaemonSwap has no effect without an ldirectord on the same line")
 		}
 		return
 	}

@@ -8,18 +8,18 @@ import (
 	"systole/crm/setup/importer/stonith"
 )
 
-// This file makes fence devices of the STONITH lines of ha.cf.
+// This file translates the stonith and stonith_host lines of ha.cf into fence devices.
 
 const anyHost = "*"
 
-// stonithHost imports "stonith_host HOST TYPE PARAMETERS…", a device that HOST operates.
+// stonithHost imports "stonith_host HOST TYPE PARAMETERS…", a device that HOST uses to fence other nodes.
 func (t *translator) stonithHost(at importer.Place, args []string) error {
 	if len(args) < 2 {
 		return fmt.Errorf("expected stonith_host HOST TYPE PARAMETERS")
 	}
 	params, err := stonith.FromWords(args[1], args[2:])
 	if err != nil {
-		t.report.HideInComments(args[2:]...)
+		t.report.HideInComments(args[2:]...) // any of the values may be the password
 		return err
 	}
 	return t.device(at, args[0], args[1], params)

@@ -18,27 +18,27 @@ import (
 
 // directives has the report's note for each directive of ha.cf that is not imported.
 var directives = map[string]string{
-	"keepalive": timing, "warntime": timing, "initdead": timing, "deadping": timing,
-	"bcast": network, "mcast": network, "mcast6": network, "ucast": network, "ucast6": network, "udpport": network, "serial": network, "baud": network, "hopfudge": network, "msgfmt": network,
+	"keepalive": timingNote, "warntime": timingNote, "initdead": timingNote, "deadping": timingNote,
+	"bcast": networkNote, "mcast": networkNote, "mcast6": networkNote, "ucast": networkNote, "ucast6": networkNote, "udpport": networkNote, "serial": networkNote, "baud": networkNote, "hopfudge": networkNote, "msgfmt": networkNote,
 	"autojoin":    "nodes join with a token (crm cluster join)",
 	"watchdog":    "the watchdog device is not imported: set watchdog in systole.conf on each node",
-	"logfile":     logging,
-	"debugfile":   logging,
-	"logfacility": logging, "use_logd": logging, "debug": logging, "conn_logd_time": logging,
+	"logfile":     loggingNote,
+	"debugfile":   loggingNote,
+	"logfacility": loggingNote, "use_logd": loggingNote, "debug": loggingNote, "conn_logd_time": loggingNote,
 	"apiauth":     "Systole's tools can be used by root and by members of the group haclient; use ACLs for finer-grained permissions",
-	"compression": nothing, "compression_threshold": nothing, "traditional_compression": nothing, "realtime": nothing, "rtprio": nothing,
-	"uuidfrom": nothing, "coredumps": nothing, "hbgenmethod": nothing, "crm_daemon_dir": nothing, "crmd_spawns_pengine": nothing, "quorum": nothing, "quorum_server": nothing, "memreserve": nothing, "cluster": "set the cluster's name with crm cluster init --name",
+	"compression": notApplicable, "compression_threshold": notApplicable, "traditional_compression": notApplicable, "realtime": notApplicable, "rtprio": notApplicable,
+	"uuidfrom": notApplicable, "coredumps": notApplicable, "hbgenmethod": notApplicable, "crm_daemon_dir": notApplicable, "crmd_spawns_pengine": notApplicable, "quorum": notApplicable, "quorum_server": notApplicable, "memreserve": notApplicable, "cluster": "set the cluster's name with crm cluster init --name",
 }
 
 const (
-	timing  = "this value is not imported: Systole derives its heartbeat timing from the detect-within setting in systole.conf (350ms by default)"
-	network = "Systole's nodes communicate over TCP and UDP port 7737, using the addresses that were specified when they joined the cluster"
-	logging = "Systole logs to the systemd journal"
-	nothing = "does not apply to Systole"
+	timingNote    = "this value is not imported: Systole derives its heartbeat timing from the detect-within setting in systole.conf (350ms by default)"
+	networkNote   = "Systole's nodes communicate over TCP and UDP port 7737, using the addresses that were specified when they joined the cluster"
+	loggingNote   = "Systole logs to the systemd journal"
+	notApplicable = "does not apply to Systole"
 )
 
-// withoutCIB lists the directives that Heartbeat ignored when it ran with a CIB.
-var withoutCIB = []string{"auto_failback", "nice_failback", "stonith", "stonith_host"}
+// ignoredWithCIB lists the directives that Heartbeat ignored when it ran with a CIB.
+var ignoredWithCIB = []string{"auto_failback", "nice_failback", "stonith", "stonith_host"}
 
 // readHaCf imports ha.cf, Heartbeat's cluster settings, line by line.
 func (t *translator) readHaCf(f importer.File) {
@@ -57,7 +57,7 @@ func (t *translator) readHaCf(f importer.File) {
 func (t *translator) directive(at importer.Place, words []string) {
 	args := words[1:]
 	name := strings.ToLower(words[0])
-	if t.withCIB && slices.Contains(withoutCIB, name) {
+	if t.withCIB && slices.Contains(ignoredWithCIB, name) {
 		t.report.Needless(at, "the CIB decides this")
 		return
 	}
@@ -99,7 +99,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 	}
 }
 
-// deadtime reads that directive's value, which is in seconds unless it has a unit.
+// deadtime reads how long Heartbeat waited before it declared a node dead. The value is in seconds, unless it has a unit.
 func (t *translator) deadtime(at importer.Place, value string) {
 	if _, err := strconv.ParseFloat(value, 64); err == nil {
 		value += "s"
@@ -124,16 +124,16 @@ func (t *translator) stonith(at importer.Place, err error) {
 func isOff(value string) bool { return containsFold([]string{"off", "no", "n", "false", "0"}, value) }
 
 // failback reads auto_failback, or its older opposite nice_failback.
-func (t *translator) failback(at importer.Place, value string, nice bool) {
+func (t *translator) failback(at importer.Place, value string, isNiceFailback bool) {
 	if !isOff(value) && !containsFold([]string{"on", "yes", "y", "true", "1", "legacy"}, value) {
 		t.report.Unsupported(at, "expected on or off")
 		return
 	}
 	t.report.Needless(t.failbackAt, "a later line overrides this one")
-	t.stays, t.failbackAt = isOff(value) != nice, at
+	t.noFailback, t.failbackAt = isOff(value) != isNiceFailback, at
 }
 
-// pingNodes records hosts for the ping resource. They also become the tie-breaker, which takes only addresses.
+// pingNodes records hosts for the ping resource. They also go into two-node-tiebreaker, which accepts only IP addresses.
 func (t *translator) pingNodes(at importer.Place, hosts []string) {
 	t.ping = append(t.ping, hosts...)
 	t.report.Changed(at, "these hosts become the tie-breaker: a node that reaches neither them nor its peer takes nothing over")

@@ -20,7 +20,7 @@ import (
 // Source is the input of [Import].
 type Source struct {
 	Resources importer.File
-	// Cluster is ha.cf; without text there is none.
+	// Cluster is ha.cf. Its Text is empty if the user gave none.
 	Cluster importer.File
 	// Open gives the files that resources name (ldirectord::FILE); nil gives none.
 	Open importer.Opener
@@ -49,7 +49,6 @@ func Import(src Source) importer.Result {
 	return importer.Result{Config: t.config, Report: t.report, Nodes: t.nodes, Err: err}
 }
 
-// translator holds the state of one import.
 type translator struct {
 	src    Source
 	report *importer.Report
@@ -57,22 +56,22 @@ type translator struct {
 
 	directors ldirectord.Reader
 
-	nodes     []string       // of ha.cf
-	types     map[string]int // how many resources of a type have an id already
-	lineNames []string       // the resource or group of each line, for constraints on all
-	groups    int            // how many have been defined
-	fences    int            // likewise
+	nodes     []string       // the node names in ha.cf
+	types     map[string]int // the number of resources of each type so far, for IDs such as apache_2
+	lineNames []string       // the ID of each line's resource, group or clone
+	groups    int            // the number of groups defined so far
+	fences    int            // the number of fence devices defined so far
 	ping      []string       // the ping nodes
-	ipfail    bool           // ha.cf starts ipfail
+	ipfail    bool           // ha.cf starts ipfail, which moved resources to the node with better connectivity
 
-	stays                  bool          // resources do not fail back
+	noFailback             bool          // resources do not fail back
 	deadAfter              time.Duration // deadtime, or 0
 	failbackAt, deadtimeAt importer.Place
 
 	withCIB bool // ha.cf belongs to a CIB, not to haresources
 	pingd   pingd
 
-	hadStonith  bool     // ha.cf has a line about it, translated or not
+	hadStonith  bool     // the old cluster used fencing, even if its device could not be imported
 	tieBreakers []string // the addresses of the ping nodes
 }
 
@@ -157,19 +156,15 @@ func (t *translator) line(l logicalLine) {
 		}
 		return
 	}
-	var name string
 	if clone == "" && id != "" && len(p.members) == 1 {
 		p.members[0].id = id
 	}
 	for i, m := range p.members {
 		if !m.defined {
-			m.id = t.config.Define(m.object())
-		}
-		p.members[i] = m
-		if i == 0 {
-			name = m.id
+			p.members[i].id = t.config.Define(m.object())
 		}
 	}
+	name := p.members[0].id // of the line's outermost resource
 	if len(p.members) > 1 {
 		name = t.group(p.members, id)
 	}
@@ -188,7 +183,7 @@ func (t *translator) prefer(name, node string) {
 		Words: []string{name, "rule", "$id=" + importer.Quote("preferred_location_"+name), "100:", "#uname", "eq", importer.Quote(node)}})
 }
 
-// group numbers groups as the old converter did: from 1 in steps of 10.
+// group defines a line's group. Without an explicit id, it is named as Heartbeat's converter did: group_1, group_11 and so on.
 func (t *translator) group(members []resource, id string) string {
 	if id == "" {
 		id = fmt.Sprintf("group_%d", 1+10*t.groups)
@@ -218,8 +213,9 @@ func explicitID(words []string) (rest []string, id, clone string) {
 // "#rsc_colocation FROM TO SCORE".
 func (t *translator) constraint(l logicalLine) {
 	w := l.words
+	actions := []string{"start", "stop", "promote", "demote"}
 	switch {
-	case w[0] == "#rsc_order" && len(w) == 5 && (w[3] == "before" || w[3] == "after") && slices.Contains([]string{"start", "stop", "promote", "demote"}, w[2]):
+	case w[0] == "#rsc_order" && len(w) == 5 && (w[3] == "before" || w[3] == "after") && slices.Contains(actions, w[2]):
 		first, then := w[1], w[4]
 		if w[3] == "after" {
 			first, then = then, first
@@ -255,9 +251,9 @@ func (t *translator) known(l logicalLine, ids ...string) bool {
 func (t *translator) properties() {
 	stickiness := "0"
 	switch {
-	case t.stays && t.ipfail: // INFINITY would hold against the ping nodes too
+	case t.noFailback && t.ipfail: // INFINITY would keep resources on a node that has lost its ping nodes
 		stickiness = fmt.Sprint(ipfailSticky)
-	case t.stays:
+	case t.noFailback:
 		stickiness = "INFINITY"
 	}
 	t.report.Changed(t.failbackAt, "failback is now controlled by resource-stickiness, which is set to %s in rsc_defaults", stickiness)
@@ -270,8 +266,8 @@ func (t *translator) properties() {
 	t.config.Define(importer.Object{Kind: "op_defaults", ID: "op-options", Words: []string{"timeout=20s"}})
 }
 
-// usualDeadtime is the deadtime in Heartbeat's sample ha.cf.
-const usualDeadtime = 30 * time.Second
+// defaultDeadtime is the deadtime in Heartbeat's sample ha.cf.
+const defaultDeadtime = 30 * time.Second
 
 // takeover returns the options for what a node does when its peer is lost. Without STONITH, Heartbeat took over
 // everything. A site that had STONITH keeps waiting for fencing, even if its plugin could not be imported.
@@ -279,7 +275,7 @@ func (t *translator) takeover() []importer.Setting {
 	settings := []importer.Setting{{Name: "two-node-takeover", Value: "fenced"}}
 	switch {
 	case !t.hadStonith:
-		settings = importer.TakeEverything(cmp.Or(t.deadAfter, usualDeadtime))
+		settings = importer.TakeEverything(cmp.Or(t.deadAfter, defaultDeadtime))
 		t.report.Deadtime(t.deadtimeAt, t.deadAfter)
 	case t.deadAfter > 0:
 		settings = append(settings, importer.Setting{Name: "ride-out", Value: importer.Span(t.deadAfter)})

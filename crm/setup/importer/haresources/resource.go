@@ -10,8 +10,8 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// This file translates one word of haresources. The result must run the program that Heartbeat ran: an agent with a similar
-// name has other defaults, such as another data directory.
+// This file translates one resource of haresources. The result must run the program that Heartbeat ran, so the init script mysql
+// becomes service:mysql: an OCF agent of that name has other defaults, such as another data directory.
 
 // resource is a primitive that is yet to be defined.
 type resource struct {
@@ -29,8 +29,8 @@ type opTimes struct {
 
 var (
 	virtualIP   = opTimes{"5s", "20s", ""}
-	quick       = opTimes{"30s", "60s", ""}
-	slow        = opTimes{"30s", "100s", "120s"}
+	quickOps    = opTimes{"30s", "60s", ""}
+	slowOps     = opTimes{"30s", "100s", "120s"}
 	fenceDevice = opTimes{"60s", "60s", "60s"}
 )
 
@@ -56,27 +56,27 @@ func (r *resource) object() importer.Object {
 // and takes these parameters in this order. Any other name is an init script, or the owner's own.
 var wrappers = map[string]struct {
 	names string
-	pace  opTimes
+	times opTimes
 }{
-	"apache":       {"configfile httpd port statusurl", slow},
-	"AudibleAlarm": {"nodelist", quick},
-	"db2":          {"instance admin", slow},
-	"Delay":        {"startdelay stopdelay mondelay", slow},
-	"Filesystem":   {"device directory fstype options", slow},
-	"ICP":          {"driveid device", slow},
-	"ids":          {"informixdir informixserver onconfig dbname sqltestquery", slow},
-	"IPsrcaddr":    {"ipaddress", quick},
-	"IPv6addr":     {"ipv6addr cidr_netmask nic", quick},
-	"LinuxSCSI":    {"scsi", quick},
-	"LVM":          {"volgrpname", slow},
-	"MailTo":       {"email subject", quick},
-	"portblock":    {"protocol portno action", quick},
-	"Raid1":        {"raidconf raiddev", slow},
-	"SendArp":      {"ip nic", quick},
-	"ServeRAID":    {"serveraid mergegroup", slow},
+	"apache":       {"configfile httpd port statusurl", slowOps},
+	"AudibleAlarm": {"nodelist", quickOps},
+	"db2":          {"instance admin", slowOps},
+	"Delay":        {"startdelay stopdelay mondelay", slowOps},
+	"Filesystem":   {"device directory fstype options", slowOps},
+	"ICP":          {"driveid device", slowOps},
+	"ids":          {"informixdir informixserver onconfig dbname sqltestquery", slowOps},
+	"IPsrcaddr":    {"ipaddress", quickOps},
+	"IPv6addr":     {"ipv6addr cidr_netmask nic", quickOps},
+	"LinuxSCSI":    {"scsi", quickOps},
+	"LVM":          {"volgrpname", slowOps},
+	"MailTo":       {"email subject", quickOps},
+	"portblock":    {"protocol portno action", quickOps},
+	"Raid1":        {"raidconf raiddev", slowOps},
+	"SendArp":      {"ip nic", quickOps},
+	"ServeRAID":    {"serveraid mergegroup", slowOps},
 	"WAS":          {"config port", opTimes{"30s", "100s", "300s"}},
-	"WinPopup":     {"hostfile", slow},
-	"Xinetd":       {"service", quick},
+	"WinPopup":     {"hostfile", slowOps},
+	"Xinetd":       {"service", quickOps},
 }
 
 const serviceClass = "service:"
@@ -96,14 +96,14 @@ func translate(kind string, args []string) (resource, error) {
 	case len(args) > 0:
 		return resource{}, fmt.Errorf("%q takes arguments, and is none of Heartbeat's own scripts: replace it with an OCF agent, or call it from a systemd unit", kind)
 	}
-	return resource{agent: serviceClass + kind, times: slow}, nil
+	return resource{agent: serviceClass + kind, times: slowOps}, nil
 }
 
 // wrapped translates one of the wrappers, by giving its positional arguments the names of the agent's parameters.
 func wrapped(kind string, args []string) (resource, error) {
-	r := resource{agent: "ocf:heartbeat:" + kind, times: wrappers[kind].pace}
+	r := resource{agent: "ocf:heartbeat:" + kind, times: wrappers[kind].times}
 	switch {
-	case kind == "SendArp" && len(args) == 1: // written like an address
+	case kind == "SendArp" && len(args) == 1: // the argument is IP/…/NIC
 		args = strings.Split(args[0], "/")
 		args = []string{args[0], args[len(args)-1]}
 	case kind == "IPv6addr":
@@ -141,11 +141,11 @@ func address(kind, spec string) (resource, error) {
 	id := importer.SanitizeID(kind + "_" + strings.NewReplacer(".", "_", ":", "_").Replace(ip.String()))
 	r := resource{id: id, agent: "ocf:systole:IPaddr2", times: virtualIP}
 	r.set("ip", ip.String())
-	masked, hasDevice := false, false
+	hasNetmask, hasDevice := false, false
 	for _, part := range parts[1:] {
-		if n, err := importer.PrefixLength(part, ip); err == nil && !masked {
+		if n, err := importer.PrefixLength(part, ip); err == nil && !hasNetmask {
 			r.set("cidr_netmask", strconv.Itoa(n))
-			masked = true
+			hasNetmask = true
 		} else if _, err := netip.ParseAddr(part); err == nil {
 			r.set("broadcast", part)
 		} else if part != "" {
@@ -156,15 +156,15 @@ func address(kind, spec string) (resource, error) {
 		}
 	}
 	if hasDevice {
-		r.set("link_up", "true") // as the script did
+		r.set("link_up", "true") // Heartbeat's script also brought the interface up
 	}
 	return r, nil
 }
 
-const noDisk = "drbddisk is missing the DRBD resource name"
+const noDRBDName = "drbddisk is missing the DRBD resource name"
 
-// defineMirror adds what replaces drbddisk, and returns the id of its promotable clone.
-func defineMirror(c *importer.Config, id, disk string) string {
+// defineDRBD adds what replaces drbddisk, and returns the id of its promotable clone.
+func defineDRBD(c *importer.Config, id, disk string) string {
 	id = c.Define(importer.Object{Kind: "primitive", ID: id, Words: []string{"ocf:linbit:drbd",
 		importer.Break, "params", importer.Set("drbd_resource", disk),
 		importer.Break, "op start interval=0 timeout=240s", importer.Break, "op stop interval=0 timeout=100s",

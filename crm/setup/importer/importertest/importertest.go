@@ -1,4 +1,4 @@
-// Package importertest holds what the tests of all importers require of a result.
+// Package importertest has the fixtures and assertions that the tests of all importers share.
 package importertest
 
 import (
@@ -29,7 +29,7 @@ func File(t *testing.T, name string) importer.File {
 	return importer.File{Name: name, Text: string(text)}
 }
 
-// Open gives the files of testdata that a pattern names.
+// Open returns an Opener that reads the files in testdata that match a pattern.
 func Open(t *testing.T) importer.Opener {
 	return func(_, pattern string) ([]importer.File, error) {
 		names, err := filepath.Glob(filepath.Join("testdata", pattern))
@@ -69,15 +69,15 @@ func Expect(t *testing.T, r importer.Result, want ...string) {
 	t.Helper()
 	all := r.Config.Text() + "\n" + r.Report.String()
 	for _, w := range want {
-		text, not := strings.CutPrefix(w, "!")
-		if regexp.MustCompile("(?m)"+text).MatchString(all) == not {
-			t.Errorf("%q is there: %v\n%s", text, not, all)
+		text, forbidden := strings.CutPrefix(w, "!")
+		if regexp.MustCompile("(?m)"+text).MatchString(all) == forbidden {
+			t.Errorf("%q is there: %v\n%s", text, forbidden, all)
 		}
 	}
 }
 
-// Check verifies what must hold for any source, however broken: the report has each line once, with an outcome, and a
-// reason if it is lost; and both crm configure and the director accept the configuration.
+// Check verifies what must hold for any source, however broken. The report has each line exactly once, with an outcome, and with
+// a reason if the line was not imported. Both crm configure and the IPVS director accept the configuration.
 func Check(t *testing.T, r importer.Result, sources ...importer.File) {
 	t.Helper()
 	lines := map[importer.Place]importer.Line{}

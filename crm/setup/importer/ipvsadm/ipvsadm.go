@@ -32,7 +32,7 @@ func Import(f importer.File, names importer.Resolver) importer.Result {
 	r := importer.Result{Report: t.report}
 	d := importer.Director{Timeouts: t.timeouts, Sync: t.sync}
 	for _, s := range t.services {
-		d.Services = append(d.Services, s.text())
+		d.Services = append(d.Services, s.imported())
 	}
 	d.DropInvalid(t.report)
 	for _, s := range d.Services {
@@ -55,7 +55,7 @@ type service struct {
 	addr    netip.AddrPort
 	options importer.Statement
 	servers []server
-	local   importer.Statement // addresses for fullnat
+	local   importer.Statement // the source addresses for FULLNAT forwarding
 }
 
 type server struct {
@@ -64,7 +64,7 @@ type server struct {
 	options importer.Statement
 }
 
-func (s *service) text() importer.Service {
+func (s *service) imported() importer.Service {
 	key := s.key
 	if s.isImplicitIPv6() {
 		key += " family=ipv6"
@@ -95,11 +95,11 @@ type translator struct {
 	sync     importer.Sync
 }
 
-// command is one line, its options by their long names.
+// command is one parsed ipvsadm command line.
 type command struct {
-	verb string
-	args []string // of --set and the daemons
-	opt  map[string]string
+	verb string            // the long name of the command, such as "add-service"
+	args []string          // the arguments of --set, --start-daemon or --stop-daemon
+	opt  map[string]string // the options' values, by long name
 }
 
 func parse(words []string) (command, error) {
@@ -107,7 +107,7 @@ func parse(words []string) (command, error) {
 	for len(words) > 0 {
 		word, value, attached := cutValue(words[0])
 		words = words[1:]
-		if word == "-b" && strings.HasSuffix(c.verb, "-server") { // a server has no flags of a scheduler
+		if word == "-b" && strings.HasSuffix(c.verb, "-server") { // for a server, -b cannot mean --sched-flags
 			word = "--fullnat"
 		}
 		o, ok := find(word)
@@ -199,15 +199,15 @@ func (t *translator) do(at importer.Place, c command) error {
 	case "add-laddr", "del-laddr":
 		return t.local(t.services[i], at, c)
 	default:
-		return t.change(t.services[i], at, c)
+		return t.changeServer(t.services[i], at, c)
 	}
 	return nil
 }
 
 func (t *translator) serviceKey(at importer.Place, c command) (key string, addr netip.AddrPort, err error) {
 	for _, protocol := range []string{"tcp", "udp", "sctp"} {
-		if where, ok := c.opt[protocol+"-service"]; ok {
-			addr, _, err = t.report.AddrPort(at, where)
+		if text, ok := c.opt[protocol+"-service"]; ok {
+			addr, _, err = t.report.AddrPort(at, text)
 			return protocol + " " + addr.String(), addr, err
 		}
 	}
@@ -216,7 +216,7 @@ func (t *translator) serviceKey(at importer.Place, c command) (key string, addr 
 		return "", addr, fmt.Errorf("this line does not specify a service: expected -t, -u, --sctp-service or -f")
 	}
 	key = "fwmark " + mark
-	if _, six := c.opt["ipv6"]; six {
+	if _, isIPv6 := c.opt["ipv6"]; isIPv6 {
 		key += " family=ipv6"
 	}
 	return key, addr, nil
@@ -250,13 +250,13 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	return nil
 }
 
-// change adds, edits or deletes a server.
-func (t *translator) change(s *service, at importer.Place, c command) error {
-	addr, has, err := t.report.AddrPort(at, c.opt["real-server"])
+// changeServer adds, edits or deletes a server.
+func (t *translator) changeServer(s *service, at importer.Place, c command) error {
+	addr, hasPort, err := t.report.AddrPort(at, c.opt["real-server"])
 	if err != nil {
 		return err
 	}
-	if !has {
+	if !hasPort {
 		addr = netip.AddrPortFrom(addr.Addr(), s.addr.Port())
 	}
 	i := slices.IndexFunc(s.servers, func(r server) bool { return r.addr == addr })
@@ -305,7 +305,7 @@ func serverOptions(at importer.Place, c command) importer.Statement {
 // daemon imports --start-daemon. Its argument is ignored, because the director decides which node is the sync master.
 func (t *translator) daemon(at importer.Place, c command) error {
 	t.report.Changed(at, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
-	t.sync.At, t.sync.Interface = at, cmp.Or(c.opt["mcast-interface"], "eth0") // the program's own default
+	t.sync.At, t.sync.Interface = at, cmp.Or(c.opt["mcast-interface"], "eth0") // ipvsadm's default
 	for _, n := range []struct {
 		name string
 		to   *int

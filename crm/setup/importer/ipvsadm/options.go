@@ -5,11 +5,11 @@ import "slices"
 type option struct {
 	long, short string
 	verb        bool   // it is a command, such as -A
-	values      int    // how many follow
+	values      int    // the number of values that follow the option
 	fallback    string // the default of an optional value
 }
 
-// options lists all known options. The default of -p is what the program uses, although its manual says 300.
+// options lists ipvsadm's commands and options. The default of -p is the one that ipvsadm uses, although its manual says 300.
 var options = []option{
 	{long: "add-service", short: "-A", verb: true},
 	{long: "edit-service", short: "-E", verb: true},
@@ -39,7 +39,7 @@ var options = []option{
 	{long: "netmask", short: "-M", values: 1},
 	{long: "pe", values: 1},
 	{long: "ops", short: "-o"},
-	{long: "ops", short: "ops"}, // as 1.26 saved it
+	{long: "ops", short: "ops"}, // ipvsadm 1.26 saves this option without dashes
 	{long: "real-server", short: "-r", values: 1},
 	{long: "weight", short: "-w", values: 1},
 	{long: "u-threshold", short: "-x", values: 1},
@@ -61,7 +61,7 @@ var options = []option{
 	{long: "numeric", short: "-n"},
 	{long: "connection", short: "-c"},
 
-	// Of the ipvsadm for kernels with the FULLNAT patch. There -b stands for --fullnat, see parse.
+	// These exist only in the ipvsadm for kernels with the FULLNAT patch. There, -b on a server means --fullnat (see parse).
 	{long: "add-laddr", short: "-P", verb: true},
 	{long: "del-laddr", short: "-Q", verb: true},
 	{long: "laddr", short: "-z", values: 1},
@@ -70,7 +70,6 @@ var options = []option{
 
 var checksums = []string{"tun-nocsum", "tun-csum", "tun-remcsum"}
 
-// find returns the option that a word names.
 func find(word string) (option, bool) {
 	i := slices.IndexFunc(options, func(o option) bool { return word == o.short || word == "--"+o.long })
 	if i < 0 {

@@ -10,13 +10,14 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// This file writes the merged [plan] as cluster objects. Each [unit] becomes a group with its IPVS director and its
-// addresses, and the VRRP priorities become location scores.
+// This file writes the merged files ([plan]) as cluster objects. Each unit (a VRRP instance, or a sync group of them) becomes
+// a resource group with its IPVS director and its addresses, and the VRRP priorities become location scores. p.nodes is nil if
+// the user did not say which node each file is from; then no setting can be kept per node.
 
 // assemble writes the whole configuration. A group's director starts before its addresses, so that no client's packet
 // arrives before the IPVS table is ready.
 func (p *plan) assemble(c *importer.Config) {
-	rest := p.distribute()
+	rest := p.distributeServices()
 	factor := p.factor()
 	for _, u := range p.units {
 		p.defineUnit(c, u, factor)
@@ -26,7 +27,7 @@ func (p *plan) assemble(c *importer.Config) {
 		p.defineStandaloneDirector(c, rest)
 	}
 	p.mails(c)
-	for _, pair := range p.alike {
+	for _, pair := range p.equalLines {
 		p.report.Like(pair[0], pair[1])
 	}
 	c.DefineUnfenced(importer.TakeAddresses())
@@ -73,20 +74,21 @@ func (p *plan) defineUnit(c *importer.Config, u *unit, factor int) {
 			members = append(members, id)
 		}
 	}
-	var followers []string
+	var followers []string // resources that run with the group, but are not members: their failure must not stop it
 	for _, m := range u.members {
-		shared, own := p.addresses(c, u, m)
-		members, followers = append(members, shared...), append(followers, own...)
+		shared, partial := p.addresses(c, u, m)
+		members, followers = append(members, shared...), append(followers, partial...)
 	}
 	for _, m := range u.members {
 		followers = append(followers, p.routes(c, u, m)...)
 	}
-	if len(members)+len(followers) == 0 && !p.onlyHooks(u) {
+	if len(members)+len(followers) == 0 && !p.neededForScripts(u) {
 		return
 	}
 	tracks := p.tracksOf(u)
 	preempt := p.preemption(u, tracks)
-	if preempt.needsMarker() || members == nil { // the marker comes first, so that it stays while others restart
+	// The marker sets a node attribute where the group runs. It comes first, so that it stays while other members restart.
+	if preempt.needsMarker() || members == nil {
 		members = slices.Insert(members, 0, c.Define(marker(u).primitive(u.name+"-here")))
 	}
 	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", preempt.stickiness()), retry)})
@@ -104,35 +106,36 @@ func (p *plan) defineUnit(c *importer.Config, u *unit, factor int) {
 	p.notifications(c, u, group, followers, h)
 }
 
-// addresses defines the addresses of an instance. It returns the IDs of those that all files have, and of the others.
-func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []string) {
-	type held struct {
+// addresses defines a virtual router's addresses, and returns the IDs of those in all files (shared) or only some (partial).
+func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, partial []string) {
+	type merged struct {
 		address
 		on map[string]string // the device by node
-		by *member           // the instances that have it
+		by *member           // the instances that list the address
 	}
-	var all []held
+	var all []merged
 	index := map[addressKey]int{} // in all
 	for _, i := range m.instances {
 		for _, a := range i.addresses {
-			s := i.keyOf(a)
-			k, known := index[s]
+			key := i.keyOf(a)
+			k, known := index[key]
 			if !known {
-				k, index[s] = len(all), len(all)
-				all = append(all, held{a, map[string]string{}, &member{}})
+				k, index[key] = len(all), len(all)
+				all = append(all, merged{a, map[string]string{}, &member{}})
 			}
-			b := all[k]
-			if _, twice := b.on[i.node]; twice && b.at != a.at && p.nodes != nil {
-				p.report.Changed(a.at, "%s is already defined (%s): the first definition is used", a.ip, b.at)
+			first := all[k]
+			if _, twice := first.on[i.node]; twice && first.at != a.at && p.nodes != nil {
+				p.report.Changed(a.at, "%s is already defined (%s): the first definition is used", a.ip, first.at)
 				continue
 			}
-			b.on[i.node], b.by.instances = cmp.Or(a.device, i.device.text), append(b.by.instances, i)
+			first.on[i.node] = cmp.Or(a.device, i.device.text)
+			first.by.instances = append(first.by.instances, i)
 			p.report.Taken(a.at)
 			if a.device == "" {
 				p.report.Taken(i.device.at)
 			}
-			if a.bits != b.bits || a.label != b.label || a.broadcast != b.broadcast || a.preferred != b.preferred {
-				p.report.Unsupported(a.at, "this address also appears at %s with different options; the options given there are used", b.at)
+			if a.bits != first.bits || a.label != first.label || a.broadcast != first.broadcast || a.preferred != first.preferred {
+				p.report.Unsupported(a.at, "this address also appears at %s with different options; the options given there are used", first.at)
 			}
 		}
 	}
@@ -147,26 +150,27 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 				untracked[i.node] = "false"
 			}
 		}
-		id := c.Define(a.object(u.name+"-vip", slices.Concat(p.device(a.by, a.on), p.param("link_check", untracked, a.by.nodes()))))
-		if p.covers(a.by, u) {
+		linkParams := slices.Concat(p.device(a.by, a.on), p.param("link_check", untracked, a.by.nodes()))
+		id := c.Define(a.object(u.name+"-vip", linkParams))
+		if p.onAllMachines(a.by, u) {
 			shared = append(shared, id)
 			continue
 		}
-		own = append(own, id)
-		p.setApart(c, id, a.at, a.by.nodes())
+		partial = append(partial, id)
+		p.restrictAddress(c, id, a.at, a.by.nodes())
 	}
-	return shared, own
+	return shared, partial
 }
 
-// covers reports whether every machine of a unit has one of the instances in m.
-func (p *plan) covers(m *member, u *unit) bool {
+// onAllMachines reports whether every machine of a unit has one of the instances in m.
+func (p *plan) onAllMachines(m *member, u *unit) bool {
 	return !slices.ContainsFunc(u.members[0].instances, func(i *instance) bool {
 		return m.in(i.site) == nil && (p.nodes == nil || !slices.Contains(m.nodes(), i.node))
 	})
 }
 
-// setApart confines an address that only some files have to their nodes. Others may lack its device, so they do not probe it.
-func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
+// restrictAddress keeps an address on the nodes whose files list it. Other nodes may lack its device, so they do not probe it.
+func (p *plan) restrictAddress(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
 		p.report.Changed(at, "this address appears in only some of the files, but it will now follow the other addresses to any node. To keep it on its original node, pass the files as NODE=FILE")
@@ -203,14 +207,15 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	return []string{importer.Set("nic", first)}
 }
 
-// param returns a parameter with these values by node: a plain one if they are all equal, and otherwise one rule for
-// each node. If the nodes are not known, there is at most one value.
+// param returns the words that set a parameter to the given value on each node: a plain parameter if the values are all equal,
+// and otherwise one rule for each node. If the nodes are not known, there is at most one value.
 func (p *plan) param(name string, values map[string]string, nodes []string) []string {
 	switch {
 	case len(values) == 0 || len(nodes) == 0:
 		return nil
 	case p.nodes == nil || !slices.ContainsFunc(nodes, func(n string) bool { return values[n] != values[nodes[0]] }):
-		return []string{importer.Break, "params", importer.Set(name, cmp.Or(values[nodes[0]], slices.Min(slices.Collect(maps.Values(values)))))}
+		value := cmp.Or(values[nodes[0]], slices.Min(slices.Collect(maps.Values(values))))
+		return []string{importer.Break, "params", importer.Set(name, value)}
 	}
 	return importer.PerNode(name, values)
 }
@@ -218,8 +223,8 @@ func (p *plan) param(name string, values map[string]string, nodes []string) []st
 // A promoted director with a synchronised connection table scores 5 more than the other (agents/ipvs/DESIGN.md). If two
 // priorities are that close, all are multiplied by closeFactor, so that the higher one still wins.
 const (
-	closeBy     = 5
-	closeFactor = 10
+	promotedBonus = 5
+	closeFactor   = 10
 )
 
 // factor returns the number by which priorities and weights are multiplied to get scores.
@@ -232,7 +237,7 @@ func (p *plan) factor() int {
 		slices.Sort(scores)
 		scores = slices.Compact(scores)
 		for k := 1; k < len(scores); k++ {
-			if scores[k]-scores[k-1] <= closeBy {
+			if scores[k]-scores[k-1] <= promotedBonus {
 				return closeFactor
 			}
 		}
@@ -243,8 +248,8 @@ func (p *plan) factor() int {
 // definePriorities turns the priorities into location scores. A negative score would ban the node, so if tracking
 // weights could cause one, all scores are raised by the same amount (lift).
 func (p *plan) definePriorities(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
-	of := u.members[0].instances
-	lowest := factor * slices.MinFunc(of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) }).score
+	leading := u.members[0].instances // the whole group uses the priorities of its first virtual router
+	lowest := factor * slices.MinFunc(leading, func(a, b *instance) int { return cmp.Compare(a.score, b.score) }).score
 	if p.nodes == nil {
 		lowest = 0
 	}
@@ -269,13 +274,13 @@ func (p *plan) definePriorities(c *importer.Config, u *unit, group string, facto
 			if len(p.sites) == 1 {
 				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to allow only the directors to become active, import all of their files together")
 			}
-			first := slices.IndexFunc(of, func(f *instance) bool { return f.node == i.node })
+			first := slices.IndexFunc(leading, func(f *instance) bool { return f.node == i.node })
 			switch {
-			case first >= 0 && of[first] == i:
+			case first >= 0 && leading[first] == i:
 				c.Define(importer.Object{Kind: "location", ID: group + "-on-" + i.node, Words: []string{group, fmt.Sprintf("%d:", lift+factor*i.score), importer.Quote(i.node)}})
 				fallthrough
-			case first >= 0 && of[first].score == i.score:
-				p.report.Changed(i.priority.at, "the priority becomes the score of a location constraint%s", times(factor))
+			case first >= 0 && leading[first].score == i.score:
+				p.report.Changed(i.priority.at, "the priority becomes the score of a location constraint%s", factorNote(factor))
 			default:
 				p.report.Changed(i.priority.at, "this priority is not used: the whole group uses the priority of instance %s", u.members[0].name)
 			}
@@ -283,21 +288,21 @@ func (p *plan) definePriorities(c *importer.Config, u *unit, group string, facto
 	}
 }
 
-func times(factor int) string {
+func factorNote(factor int) string {
 	if factor == 1 {
 		return ""
 	}
 	return fmt.Sprintf("; the priority is multiplied by %d, so that small differences between the nodes still decide the placement", factor)
 }
 
-// confine restricts a resource to some nodes, if the files of more than one node are known.
+// confine calls restrict, unless only one node's file is known: then the resource may run on any node of the cluster.
 func (p *plan) confine(c *importer.Config, rsc string, nodes []string) {
 	if len(p.nodes) > 1 {
 		p.restrict(c, rsc, nodes)
 	}
 }
 
-// restrict bans a resource from all other nodes. options are added to the constraint.
+// restrict bans a resource from every node that is not in nodes. options are added to the constraint.
 func (p *plan) restrict(c *importer.Config, rsc string, nodes []string, options ...string) {
 	var outside []string
 	for _, node := range p.nodes {

@@ -48,18 +48,21 @@ func banFromKeepalived(c *importer.Config) {
 	}
 }
 
-// unless returns a rule expression that holds unless a node attribute has a value.
+// unless returns a rule expression that is true unless the node attribute has the given value.
 func unless(attribute, value string) string {
 	return "not_defined " + attribute + " or " + attribute + " ne " + value
 }
 
-// highest is the greatest priority of a router that does not own the addresses.
-const highest = maxPriority - 1
+// maxBackupPriority is the greatest priority of a router that does not own the addresses.
+const maxBackupPriority = maxPriority - 1
 
-// defineVRRP defines the ocf:systole:vrrp clone of an instance, and lets the group run only where that is ready.
+// defineVRRP defines the ocf:systole:vrrp clone of a virtual router. The router's group may run only on a node where the clone
+// has set its node attribute to "ready".
 func (p *plan) defineVRRP(c *importer.Config, m *member) {
-	params, own, peers := map[string]string{}, map[string]map[string]string{"nic": {}, "source": {}}, []string(nil)
-	var password []importer.Place
+	params := map[string]string{}
+	byNode := map[string]map[string]string{"nic": {}, "source": {}} // the parameters that may differ between nodes
+	var peers []string
+	var passwordLines []importer.Place
 	for n, i := range m.instances {
 		v := p.virtualRouter(i)
 		for name, value := range v.common {
@@ -70,22 +73,24 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 			}
 		}
 		if v.common["password"].text != "" {
-			password = append(password, v.common["password"].at)
+			passwordLines = append(passwordLines, v.common["password"].at)
 		}
 		params["excluded"] = union(strings.Fields(params["excluded"] + " " + v.common["excluded"].text))
-		own["nic"][i.node], own["source"][i.node] = i.device.text, v.source.text
+		byNode["nic"][i.node], byNode["source"][i.node] = i.device.text, v.source.text
 		peers = append(peers, v.peers...)
 		if v.source.text != "" && p.nodes == nil {
 			p.report.Changed(v.source.at, "the source address is left out, because the import cannot tell which node this file came from: pass the files as NODE=FILE")
 		}
 	}
-	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.instances[0].device.text
+	params["peers"] = union(peers)
+	params["attribute"] = importer.SanitizeID("vrrp-" + m.name)
+	params["nic"] = m.instances[0].device.text
 	if params["addresses"] == "" {
 		p.report.Unsupported(m.instances[0].at, "the cluster cannot run VRRP for an instance without addresses: import without --beside, and change over all at once")
 		return
 	}
 	p.choosePriority(m, params)
-	group := holder(c, params["addresses"])
+	group := groupOfAddress(c, params["addresses"])
 	err := vrrp.Check(params)
 	if err == nil && group == "" {
 		err = errors.New("the instance's first address belongs to another instance")
@@ -97,9 +102,10 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 
 	var perNode []string
 	for _, name := range []string{"nic", "source"} {
-		maps.DeleteFunc(own[name], func(_, value string) bool { return value == "" })
-		if p.nodes != nil && slices.ContainsFunc(slices.Collect(maps.Values(own[name])), func(value string) bool { return value != params[name] }) {
-			perNode = append(perNode, importer.PerNode(name, own[name])...)
+		maps.DeleteFunc(byNode[name], func(_, value string) bool { return value == "" })
+		differs := func(value string) bool { return value != params[name] }
+		if p.nodes != nil && slices.ContainsFunc(slices.Collect(maps.Values(byNode[name])), differs) {
+			perNode = append(perNode, importer.PerNode(name, byNode[name])...)
 			delete(params, name)
 		}
 	}
@@ -114,7 +120,7 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 	p.confine(c, clone, m.nodes())
 	c.Define(importer.Object{Kind: "location", ID: m.name + "-by-vrrp", Words: []string{group, "rule -inf:", unless(params["attribute"], "ready")}})
 	c.Define(importer.Object{Kind: "order", ID: m.name + "-after-vrrp", Words: []string{"Mandatory:", clone, group}})
-	for _, at := range password {
+	for _, at := range passwordLines {
 		p.report.Changed(at, "the password is not copied; after loading, enter it with: crm resource secret set %s password", id)
 	}
 }
@@ -122,9 +128,9 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 // choosePriority sets the cluster's VRRP priority. If the cluster replaces all routers, it outranks them, so that it
 // starts every move itself. If it replaces only one, it takes that router's priority.
 func (p *plan) choosePriority(m *member, params map[string]string) {
-	priority := highest
+	priority := maxBackupPriority
 	if len(m.instances) == 1 {
-		priority = min(m.instances[0].score, highest)
+		priority = min(m.instances[0].score, maxBackupPriority)
 		if m.instances[0].noPreempt != (setting{}) {
 			params["preempt"] = "false"
 		}
@@ -135,18 +141,18 @@ func (p *plan) choosePriority(m *member, params map[string]string) {
 		switch {
 		case len(m.instances) == 1:
 			p.report.Changed(at, "the cluster always advertises priority %d, without adding tracking weights; no other router may use the same priority", priority)
-		case i.score == highest:
+		case i.score == maxBackupPriority:
 			p.report.Unsupported(at, "the cluster will advertise the same priority as this keepalived instance, but VRRP priorities must be unique: first lower the priority of this instance")
 		case i.score == maxPriority:
-			p.report.Unsupported(at, "with this priority, keepalived takes over the addresses whenever it starts, without waiting for the cluster: set keepalived's priority below %d first", highest)
+			p.report.Unsupported(at, "with this priority, keepalived takes over the addresses whenever it starts, without waiting for the cluster: set keepalived's priority below %d first", maxBackupPriority)
 		default:
 			p.report.Changed(at, "the cluster advertises priority %d, so it will take over from keepalived", priority)
 		}
 	}
 }
 
-// holder returns the ID of the group that has the first of the addresses, or with which that is colocated, or "".
-func holder(c *importer.Config, addresses string) string {
+// groupOfAddress returns the ID of the group that contains the first address, or that the address is colocated with, or "".
+func groupOfAddress(c *importer.Config, addresses string) string {
 	first, _, _ := strings.Cut(addresses, " ")
 	primitive := ""
 	for _, o := range c.Objects() {
@@ -169,7 +175,8 @@ type virtualRouter struct {
 	peers  []string
 }
 
-// virtualRouter reads the settings of the VRRP protocol, which a normal import has marked as not needed, and marks them again.
+// virtualRouter reads an instance's VRRP protocol settings. The normal import has reported their lines as not needed, so this
+// function reports them as imported instead.
 func (p *plan) virtualRouter(i *instance) virtualRouter {
 	var global, own section
 	for _, s := range i.site.statements {
@@ -189,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 
 	var advertised, excluded []string
-	v6 := false // the first address decides
+	v6 := false // VRRP advertises only the addresses of the first address's family
 	for _, a := range i.addresses {
 		if own.blocks("virtual_ipaddress").has(a.at) && (advertised == nil || a.ip.Is6() == v6) {
 			v6 = a.ip.Is6()
@@ -205,7 +212,8 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	version, group := setting{text: "3"}, "vrrp_mcast_group6"
 	if !v6 {
-		version, group = cmp.Or(take(cmp.Or(own.last("version"), global.last("vrrp_version"))), setting{text: "2"}), "vrrp_mcast_group4"
+		configured := take(cmp.Or(own.last("version"), global.last("vrrp_version")))
+		version, group = cmp.Or(configured, setting{text: "2"}), "vrrp_mcast_group4"
 	}
 	interval := take(own.last("advert_int"))
 	interval.text = rounded(cmp.Or(interval.text, "1"), version.text)
@@ -234,7 +242,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	auth := own.blocks("authentication")
 	kind, pass := auth.last("auth_type"), auth.last("auth_pass")
 	switch {
-	case kind == nil || pass == nil || version.text != "2" || strict(own, global): // keepalived sends none
+	case kind == nil || pass == nil || version.text != "2" || strict(own, global): // keepalived sends no password in these cases
 	case kind.arg(0) == "PASS":
 		take(own.last("authentication"))
 		take(kind)
@@ -277,7 +285,7 @@ func (b section) last(keywords ...string) (found *statement) {
 	return found
 }
 
-// blocks are the lines of all blocks with a keyword.
+// blocks returns the lines inside all blocks that have this keyword.
 func (b section) blocks(keyword string) (lines section) {
 	for _, s := range b {
 		if s.keyword() == keyword {

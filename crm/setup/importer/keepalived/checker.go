@@ -18,12 +18,12 @@ type checker struct {
 	at          importer.Place
 	kind        string
 	destination importer.Statement   // connect_ip and the like, as options
-	options     importer.Statement   // those specific to the kind of check
+	options     importer.Statement   // the options that only this kind of check has
 	parts       []importer.Statement // the options of each url or host block
-	program     *statement           // of MISC_CHECK
+	program     *statement           // the misc_path line of a MISC_CHECK
 	user        []string             // USER [GROUP] of the program
-	timeout     setting              // of the program
-	sni         setting
+	timeout     setting              // misc_timeout
+	sni         setting              // enable_sni
 }
 
 // checkers maps each of keepalived's checkers to the kind of check that it becomes, and to its default for retry.
@@ -44,7 +44,7 @@ var checkers = map[string]struct{ kind, retry string }{
 func (t *translator) checker(s *statement, r *real) {
 	c := &checker{at: s.at, kind: checkers[s.keyword()].kind}
 	if c.kind == "" {
-		t.lost(s, "BFD sessions are not monitored: check the service itself, with TCP_CHECK or HTTP_GET")
+		t.unsupported(s, "BFD sessions are not monitored: check the service itself, with TCP_CHECK or HTTP_GET")
 		return
 	}
 	t.markRead(s)
@@ -55,7 +55,7 @@ func (t *translator) checker(s *statement, r *real) {
 	case c.kind == "dns":
 		c.options = append(c.options, importer.Word{At: s.at, Text: "empty=yes"}) // keepalived checks only the response code
 	case c.kind == "script" && c.program == nil:
-		t.lost(s, "no program is specified (misc_path)")
+		t.unsupported(s, "no program is specified (misc_path)")
 		return
 	case c.kind == "script":
 		words, ok := t.program(c.program, c.program.rest(), c.user)
@@ -73,8 +73,8 @@ func (t *translator) checker(s *statement, r *real) {
 // timing returns the keywords for intervals and retries, which all checkers have except for FILE_CHECK and BFD_CHECK.
 func timing(to *inheritable) keywords {
 	k := inherited(to)
-	for _, not := range []string{"inhibit_on_failure", "weight", "virtualhost", "lvs_method", "lb_kind"} {
-		delete(k, not)
+	for _, serverOnly := range []string{"inhibit_on_failure", "weight", "virtualhost", "lvs_method", "lb_kind"} {
+		delete(k, serverOnly)
 	}
 	return k
 }
@@ -83,7 +83,7 @@ func timing(to *inheritable) keywords {
 func routing(to *importer.Statement) keywords {
 	k := keywords{"bind_port": noteNeedless("Systole lets the kernel choose the source port for health checks")}
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
-		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.setting().option(option)) })
+		k[name] = understood(func(_ *translator, s *statement) { *to = to.With(s.setting().option(option)) })
 	}
 	k["bindto"], k["fwmark"] = unlessZero(k["bindto"]), unlessZero(k["fwmark"])
 	return k
@@ -93,7 +93,7 @@ func routing(to *importer.Statement) keywords {
 func checkerKeywords(c *checker) keywords {
 	k := timing(&c.inheritable).with(routing(&c.destination))
 	option := func(name string) handler {
-		return keep(func(_ *translator, s *statement) { c.options = c.options.With(s.setting().option(name)) })
+		return understood(func(_ *translator, s *statement) { c.options = c.options.With(s.setting().option(name)) })
 	}
 	switch c.kind {
 	case "http", "https":
@@ -115,19 +115,19 @@ func checkerKeywords(c *checker) keywords {
 		k["type"] = option("type")
 		k["name"] = option("name")
 	case "script":
-		k["misc_path"] = keep(func(_ *translator, s *statement) { c.program = s })
+		k["misc_path"] = understood(func(_ *translator, s *statement) { c.program = s })
 		k["misc_timeout"] = store(&c.timeout)
-		k["misc_dynamic"] = keep(func(t *translator, s *statement) {
+		k["misc_dynamic"] = understood(func(t *translator, s *statement) {
 			if t.on(s) {
 				c.options = append(c.options, importer.Word{At: s.at, Text: "dynamic=yes"})
 			}
 		})
-		k["user"] = keep(func(_ *translator, s *statement) { c.user = s.args() })
+		k["user"] = understood(func(_ *translator, s *statement) { c.user = s.args() })
 	case "udp":
-		k["payload"] = keep(func(_ *translator, s *statement) {
+		k["payload"] = understood(func(_ *translator, s *statement) {
 			c.options = append(c.options, importer.Word{At: s.at, Text: importer.Option("send", "hex:"+hexBytes(s.args()))})
 		})
-		k["require_reply"] = keep(func(_ *translator, s *statement) {
+		k["require_reply"] = understood(func(_ *translator, s *statement) {
 			want := "^" // any answer
 			if len(s.args()) > 0 {
 				want = "hex:" + hexBytes(s.args())
@@ -138,8 +138,8 @@ func checkerKeywords(c *checker) keywords {
 		k["max_reply_length"] = replyLength("255")
 	case "file":
 		k = keywords{
-			"track_file": keep(func(t *translator, s *statement) { t.file(s, c) }),
-			"weight": keep(func(t *translator, s *statement) {
+			"track_file": understood(func(t *translator, s *statement) { t.file(s, c) }),
+			"weight": understood(func(t *translator, s *statement) {
 				n, reverse := t.weight(s, s.args())
 				if reverse {
 					n = -n
@@ -167,9 +167,9 @@ func hexBytes(groups []string) string {
 
 // replyLength returns a handler that reports a limit on the reply's length as lost, unless it is the default.
 func replyLength(fallback string) handler {
-	return keep(func(t *translator, s *statement) {
+	return understood(func(t *translator, s *statement) {
 		if s.arg(0) != fallback {
-			t.lost(s, "Systole does not check the length of the reply: use require_reply to specify the bytes that you expect")
+			t.unsupported(s, "Systole does not check the length of the reply: use require_reply to specify the bytes that you expect")
 		}
 	})
 }
@@ -180,9 +180,9 @@ func (t *translator) url(s *statement, c *checker) {
 	part := importer.Statement{{At: s.at, Silent: true}}
 	var regex *statement
 	var modifiers string
-	var not setting
+	var negated setting
 	option := func(name, prefix string) handler {
-		return keep(func(_ *translator, s *statement) {
+		return understood(func(_ *translator, s *statement) {
 			part = part.With(importer.Word{At: s.at, Text: importer.Option(name, prefix+s.arg(0))})
 		})
 	}
@@ -190,13 +190,13 @@ func (t *translator) url(s *statement, c *checker) {
 		"path":        option("path", ""),
 		"virtualhost": option("host", ""),
 		"digest":      option("digest", "md5:"),
-		"status_code": keep(func(_ *translator, s *statement) {
+		"status_code": understood(func(_ *translator, s *statement) {
 			list := strings.FieldsFunc(s.rest(), func(r rune) bool { return r == ',' || r == ' ' })
 			part = part.With(importer.Word{At: s.at, Text: importer.Option("status", strings.Join(list, ","))})
 		}),
-		"regex":          keep(func(_ *translator, s *statement) { regex = s }),
-		"regex_no_match": flag(&not),
-		"regex_options": keep(func(t *translator, s *statement) {
+		"regex":          understood(func(_ *translator, s *statement) { regex = s }),
+		"regex_no_match": flag(&negated),
+		"regex_options": understood(func(t *translator, s *statement) {
 			for _, o := range s.args() {
 				flag, ok := map[string]string{"caseless": "i", "multiline": "m", "dotall": "s", "utf": "", "ungreedy": "U"}[o]
 				if !ok {
@@ -207,17 +207,17 @@ func (t *translator) url(s *statement, c *checker) {
 			part = append(part, importer.Word{At: s.at, Silent: true})
 		}),
 		"regex_min_offset": noteNeedless("offsets are not used: Systole matches the regular expression against the whole page"),
-		"regex_max_offset": noteLost("offsets are not used: Systole matches the regular expression against the whole page"),
+		"regex_max_offset": noteUnsupported("offsets are not used: Systole matches the regular expression against the whole page"),
 		"regex_stack":      noteNeedless("Systole's regular expression engine has no stack size setting"),
 	})
 	if regex != nil {
-		part = append(part, t.expression(regex, modifiers, not)...)
+		part = append(part, t.expression(regex, modifiers, negated)...)
 	}
 	c.parts = append(c.parts, part)
 }
 
-// expression returns the option for a regular expression that the page must match, or with not must not match.
-func (t *translator) expression(s *statement, modifiers string, not setting) importer.Statement {
+// expression returns the option for a regular expression that the page must match, or must not match if negated is set.
+func (t *translator) expression(s *statement, modifiers string, negated setting) importer.Statement {
 	var words []string
 	for _, w := range s.words[1:] {
 		words = append(words, w.pattern)
@@ -231,16 +231,17 @@ func (t *translator) expression(s *statement, modifiers string, not setting) imp
 		return nil
 	}
 	name := "regex"
-	if not.text != "" {
+	if negated.text != "" {
 		name = "regex-not"
 	}
-	return importer.Statement{{At: s.at, Text: importer.Option(name, regex)}, {At: not.at, Silent: true}}
+	return importer.Statement{{At: s.at, Text: importer.Option(name, regex)}, {At: negated.at, Silent: true}}
 }
 
+// file reads the track_file line of a FILE_CHECK.
 func (t *translator) file(s *statement, c *checker) {
 	f, ok := t.site.files[s.arg(0)]
 	if !ok {
-		t.lost(s, "there is no track_file %q", s.arg(0))
+		t.unsupported(s, "there is no track_file %q", s.arg(0))
 		return
 	}
 	c.weight = cmp.Or(c.weight, f.weight)
@@ -248,9 +249,9 @@ func (t *translator) file(s *statement, c *checker) {
 }
 
 // checkLines returns a checker's statements for the director. port, unless empty, overrides the real server's port.
-func (t *translator) checkLines(c *checker, from inheritable, port string) (out []importer.Statement) {
-	s := c.inheritable
-	s.inherit(from)
+func (t *translator) checkLines(c *checker, server inheritable, port string) (out []importer.Statement) {
+	settings := c.inheritable
+	settings.inherit(server)
 	parts := c.parts
 	if parts == nil {
 		parts = []importer.Statement{nil}
@@ -261,12 +262,12 @@ func (t *translator) checkLines(c *checker, from inheritable, port string) (out 
 			words = append(words, importer.Word{At: c.at, Text: importer.Option("port", port)})
 		}
 		if c.kind == "http" || c.kind == "https" {
-			words = append(words, hostOptions(part, s.virtualhost, c.sni)...)
+			words = append(words, hostOptions(part, settings.virtualhost, c.sni)...)
 		}
 		if c.kind == "file" && c.weight.text != "" {
 			words = append(words, c.weight.option("weight"))
 		}
-		if line, ok := t.report.Check(append(words, timingOptions(c, s)...)); ok {
+		if line, ok := t.report.Check(append(words, timingOptions(c, settings)...)); ok {
 			out = append(out, line)
 		}
 	}
@@ -278,15 +279,15 @@ var portless = map[string]bool{"ping": true, "file": true, "script": true}
 
 // hostOptions returns the host and sni options of an HTTP check. A url block's own virtualhost takes precedence.
 func hostOptions(part importer.Statement, virtualhost, sni setting) (out importer.Statement) {
-	name := importer.Option("host", virtualhost.text)
+	hostOption := importer.Option("host", virtualhost.text)
 	i := slices.IndexFunc(part, func(w importer.Word) bool { return strings.HasPrefix(w.Text, "host=") })
 	if i >= 0 {
-		name = part[i].Text
+		hostOption = part[i].Text
 	} else if virtualhost.text != "" {
 		out = append(out, virtualhost.option("host"))
 	}
-	if sni.text != "" && name != `host=""` {
-		out = append(out, importer.Word{At: sni.at, Text: "sni" + strings.TrimPrefix(name, "host")})
+	if sni.text != "" && hostOption != `host=""` {
+		out = append(out, importer.Word{At: sni.at, Text: "sni" + strings.TrimPrefix(hostOption, "host")})
 	}
 	return out
 }

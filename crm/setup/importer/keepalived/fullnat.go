@@ -10,21 +10,21 @@ import (
 // This file imports local_address_group, an extension of keepalived for kernels with the FULLNAT patch. The system
 // still configures these source addresses itself, so they do not become resources.
 
-// localGroup is the name under which translator.addresses has a local_address_group.
+// localGroup returns the key of a local_address_group in translator.addresses, which also holds the virtual_server_groups.
 func localGroup(name string) string { return "local_address_group " + name }
 
-// localAddresses reads laddr_group_name into the option local.
+// localAddresses turns laddr_group_name into the director's option local=ADDR,ADDR,…, which lists the source addresses.
 func (t *translator) localAddresses(s *statement, v *virtual) {
 	lines, known := t.addresses[localGroup(s.arg(0))]
 	if !known {
-		t.lost(s, "there is no local_address_group %q", s.arg(0))
+		t.unsupported(s, "there is no local_address_group %q", s.arg(0))
 		return
 	}
 	var pool []string
 	for _, l := range lines {
 		first, last, err := addressRange(l.keyword())
 		if err != nil {
-			t.lost(l, "%v", err)
+			t.unsupported(l, "%v", err)
 			continue
 		}
 		for a := first; a.IsValid() && !last.Less(a) && len(pool) < maxRange; a = a.Next() {

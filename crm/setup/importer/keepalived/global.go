@@ -11,7 +11,7 @@ import (
 
 // This file has the keywords of the file's top level and of global_defs, and reads sync groups.
 
-// collect reads the blocks that others refer to by name, first, because they may appear anywhere in the file.
+// collect reads the blocks that others refer to by name. It runs first, because a block may be used before its definition.
 func (t *translator) collect(statements []*statement) {
 	t.addresses = map[string][]*statement{}
 	for _, s := range statements {
@@ -30,8 +30,8 @@ func (t *translator) collect(statements []*statement) {
 	}
 }
 
-// defaultUser returns the account of the scripts that name none. The import may run on another machine than keepalived,
-// so it takes enable_script_security as a sign that the account exists there.
+// defaultUser returns the account that runs scripts without a user of their own: script_user, or else [ScriptAccount] if it
+// exists. The import may not run on keepalived's machine, so enable_script_security counts as a sign that it exists.
 func defaultUser(statements []*statement, hasScriptAccount bool) (user setting) {
 	for _, s := range statements {
 		for _, line := range s.block {
@@ -54,12 +54,12 @@ func defaultUser(statements []*statement, hasScriptAccount bool) (user setting) 
 var root keywords
 
 func init() { // the handlers refer to root through translator.each
-	collected := func(*translator, *statement) {}
+	collected := func(*translator, *statement) {} // collect has already read these blocks
 	root = keywords{
 		"global_defs":        func(t *translator, s *statement) { t.within(s, global()) },
-		"static_routes":      noteLost("the cluster does not manage static routes: set them in the system's network configuration"),
-		"static_rules":       noteLost("the cluster does not manage static routing rules: set them in the system's network configuration"),
-		"static_ipaddress":   noteLost("the cluster does not manage static addresses: set them in the system's network configuration"),
+		"static_routes":      noteUnsupported("the cluster does not manage static routes: set them in the system's network configuration"),
+		"static_rules":       noteUnsupported("the cluster does not manage static routing rules: set them in the system's network configuration"),
+		"static_ipaddress":   noteUnsupported("the cluster does not manage static addresses: set them in the system's network configuration"),
 		"vrrp_instance":      func(t *translator, s *statement) { t.instance(s) },
 		"vrrp_sync_group":    func(t *translator, s *statement) { t.syncGroup(s) },
 		"vrrp_script":        collected,
@@ -67,15 +67,15 @@ func init() { // the handlers refer to root through translator.each
 		"track_file":         collected,
 		"vrrp_track_file":    collected,
 		"track_group":        noteNeedless("a track_group affects only static addresses, which the cluster does not manage"),
-		"bfd_instance":       noteLost("BFD is not supported; the detect-within setting in systole.conf determines how quickly a dead node is detected"),
+		"bfd_instance":       noteUnsupported("BFD is not supported; the detect-within setting in systole.conf determines how quickly a dead node is detected"),
 		"garp_group":         noteNeedless("the IPaddr2 agent sends gratuitous ARP separately for each address"),
 		"virtual_server":     func(t *translator, s *statement) { t.virtual(s) },
 		"virtual_server_group": func(t *translator, s *statement) {
 			t.report.Comment(s.at)
 			t.inside(s, func(at importer.Place) { t.report.Needless(at, "") })
 		},
-		"SSL":           noteLost("health checks cannot use client certificates: make the checked page available without a client certificate, or use a check script (MISC_CHECK)"),
-		"net_namespace": noteLost("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
+		"SSL":           noteUnsupported("health checks cannot use client certificates: make the checked page available without a client certificate, or use a check script (MISC_CHECK)"),
+		"net_namespace": noteUnsupported("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
 		"config_id":     noteNeedless("the node name in the NODE=FILE argument determines which conditional (@) lines apply"),
 	}
 	root["local_address_group"] = root["virtual_server_group"]
@@ -84,12 +84,12 @@ func init() { // the handlers refer to root through translator.each
 	root["interface_up_down_delays"] = (*translator).linkDelays
 }
 
-// linkDelays reads lines DEVICE DOWN [UP].
+// linkDelays reads the block interface_up_down_delays, whose lines are DEVICE DOWN_DELAY [UP_DELAY].
 func (t *translator) linkDelays(s *statement) {
 	t.markRead(s)
 	for _, line := range s.block {
 		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
-			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately. To tolerate short outages, set rise and fall on the link's ocf:systole:track resource, and set link_check=false on the virtual IPs")
+			t.unsupported(line, "these delays are not imported, so the cluster reacts to a link change immediately. To tolerate short outages, set rise and fall on the link's ocf:systole:track resource, and set link_check=false on the virtual IPs")
 		} else {
 			t.needless(line, noEffect)
 		}
@@ -104,14 +104,14 @@ func global() keywords {
 		"lvs_flush":          noteNeedless("Systole never flushes the IPVS table: it manages only the services in its own configuration, and leaves all others alone"),
 		"lvs_flush_on_stop":  noteNeedless("Systole's director always removes its own services when it stops"),
 		"router_id":          noteNeedless("Systole identifies each machine by its node name, including in email"),
-		"script_user":        keep(func(*translator, *statement) {}),
-		"startup_script":     noteLost("Systole does not run startup scripts: configure systemd to run this one before systoled starts"),
-		"shutdown_script":    noteLost("Systole does not run shutdown scripts: configure systemd to run this one after systoled stops"),
-		"net_namespace":      noteLost("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
-		"net_namespace_ipvs": noteLost("Systole cannot switch to another network namespace: it always configures IPVS in the host's namespace"),
+		"script_user":        understood(func(*translator, *statement) {}),
+		"startup_script":     noteUnsupported("Systole does not run startup scripts: configure systemd to run this one before systoled starts"),
+		"shutdown_script":    noteUnsupported("Systole does not run shutdown scripts: configure systemd to run this one after systoled stops"),
+		"net_namespace":      noteUnsupported("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
+		"net_namespace_ipvs": noteUnsupported("Systole cannot switch to another network namespace: it always configures IPVS in the host's namespace"),
 	}
 	k.alias(noteChanged("each address in a group becomes a separate service without a firewall mark, so persistence applies to each address rather than to the whole group"), "nftables_ipvs")
-	k.alias(noteLost("Systole does not write events to a FIFO: use notify, notify_up, quorum_up and similar scripts instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
+	k.alias(noteUnsupported("Systole does not write events to a FIFO: use notify, notify_up, quorum_up and similar scripts instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
 	k["enable_script_security"] = noteChanged("Systole does not check who can change a script: make sure that only root can change those that run as root, and their directories")
 	k.alias(noteNeedless(garpNote), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(noteNeedless(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
@@ -131,7 +131,7 @@ func global() keywords {
 	return k.with(mails())
 }
 
-// syncDaemon reads IF [[inst] INSTANCE] [id N] [maxlen N] [port N] [ttl N] [group ADDR]; the id may stand alone.
+// syncDaemon reads lvs_sync_daemon IF [[inst] INSTANCE] [[id] N] [maxlen N] [port N] [ttl N] [group ADDR].
 func (t *translator) syncDaemon(s *statement) {
 	t.markRead(s)
 	d := syncDaemon{Sync: importer.Sync{At: s.at, Interface: s.arg(0)}}
@@ -142,7 +142,7 @@ func (t *translator) syncDaemon(s *statement) {
 		switch name {
 		case "inst", "id", "maxlen", "port", "ttl", "group":
 			if len(words) == 0 {
-				t.lost(s, "%s has no value", name)
+				t.unsupported(s, "%s has no value", name)
 				return
 			}
 			value, words = words[0], words[1:]
@@ -155,7 +155,7 @@ func (t *translator) syncDaemon(s *statement) {
 			d.ID, d.numbered = n, true
 		case name == "maxlen" && err == nil:
 			d.MaxLen = n
-		case name == "port" && value == "8848", name == "ttl" && value == "1": // the kernel's own
+		case name == "port" && value == "8848", name == "ttl" && value == "1": // the kernel's defaults
 		case name == "port", name == "ttl":
 			t.report.Changed(s.at, "the sync daemon's %s cannot be set; the kernel's defaults are used (port 8848, ttl 1)", name)
 		case name == "group":
@@ -190,7 +190,7 @@ func (t *translator) timeouts(s *statement) {
 		out = append(out, importer.Word{At: s.at, Text: words[0] + "=" + words[1]})
 	}
 	if len(words) > 0 {
-		t.lost(s, "%q is not a timeout: use tcp, tcpfin or udp, followed by a number of seconds", strings.Join(words, " "))
+		t.unsupported(s, "%q is not a timeout: use tcp, tcpfin or udp, followed by a number of seconds", strings.Join(words, " "))
 	}
 	if len(out) > 1 {
 		t.site.timeouts = out
@@ -212,8 +212,8 @@ func (t *translator) syncGroup(s *statement) {
 	}
 	k := keywords{"group": members}
 	k.with(tracking(&g.shared))
-	k.alias(keep(func(*translator, *statement) { g.weights = true }), "sync_group_tracking_weight", "global_tracking")
-	k.alias(keep(func(t *translator, s *statement) { t.call(s, &g.shared) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
+	k.alias(understood(func(*translator, *statement) { g.weights = true }), "sync_group_tracking_weight", "global_tracking")
+	k.alias(understood(func(t *translator, s *statement) { t.call(s, &g.shared) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 	k["notify_deleted"] = noteNeedless(noEventNote)
 	k["notify_priority_changes"] = priorityChanges
 	k["smtp_alert"] = mailSwitch

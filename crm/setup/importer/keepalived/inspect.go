@@ -36,11 +36,12 @@ func (t *translator) warnIfNeedsKeepalived(s *statement, command string) {
 }
 
 var (
-	// harmless matches uses of the word that do not mean the program: comments, log tags, and its directories.
+	// harmless matches uses of the word "keepalived" that do not mean the program: comments, log tags, and its directories.
 	harmless = regexp.MustCompile(`(?m)(^|\s)#.*|\blogger\b[^;&|\n]*?(-t|--tag)[ =]*["']?keepalived|/(etc|log)/keepalived[\w./-]*`)
-	// pathOrName is a word of a script.
+	// pathOrName matches one word of a script.
 	pathOrName = regexp.MustCompile(`[\w./-]+`)
-	// ofKeepalived matches the names of its process, unit and state files, and PPID, because it was its scripts' parent.
+	// ofKeepalived matches the names of keepalived's process, systemd unit and state files. It also matches PPID, because a
+	// script's parent process was keepalived.
 	ofKeepalived = regexp.MustCompile(`^(PPID|keepalived(\.service|[\w-]*\.(pid|data|stats|json))?|(vrrp|checkers)\.pid|org\.keepalived\..*)$`)
 	// brackets undoes the trick that keeps grep from finding itself: [k]eepalived.
 	brackets = strings.NewReplacer("[", "", "]", "")

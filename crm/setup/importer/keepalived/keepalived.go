@@ -1,6 +1,6 @@
 // Package keepalived imports keepalived.conf (2.2). VRRP instances become groups of addresses that prefer their former
-// nodes. Virtual servers become an IPVS director in the group with their address, and checkers its health checks.
-// Tracked things become node attributes, and notify scripts a clone that follows the group.
+// nodes. Virtual servers become an IPVS director in the group with their address, with checkers as its health checks.
+// Tracked scripts, files and interfaces become node attributes. Notify scripts become a clone that follows the group.
 //
 // Each file is preprocessed (preprocess.go), parsed into blocks (tree.go), and read into a [site] by one table of
 // [keywords] for each kind of block. The sites of all machines are merged (plan.go), and then written (assemble.go).
@@ -72,7 +72,7 @@ func configID(node string) string {
 func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	p := &preprocessor{configID: configID(src.Node), ids: ids, open: src.Open, report: report, params: map[string]definition{}}
 	p.file(src.File, home)
-	p.reportForeign()
+	p.reportUnknownIDs()
 	statements, err := tree(p.lines, report)
 	if p.err != nil {
 		err = p.err
@@ -101,11 +101,11 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 type translator struct {
 	report    *importer.Report
 	site      *site
-	defined   []importer.Place        // lines of definitions
+	defined   []importer.Place        // the lines of $NAME=VALUE definitions, which may contain a password
 	addresses map[string][]*statement // virtual_server_group by name
 	open      importer.Opener         // for the scripts that the file names; may be nil
-	entries   int                     // services and their real servers so far
-	user      setting                 // USER [GROUP] of the scripts that name none; zero is root
+	entries   int                     // the number of services and real servers read so far
+	user      setting                 // USER [GROUP] for scripts without a user of their own; unset means root
 }
 
 // setting is a value with its source line. A default has no line, and an absent setting is the zero value.
@@ -135,11 +135,11 @@ func (t *translator) each(block []*statement, k keywords) {
 			}
 			continue
 		}
-		t.lost(s, "%q is not a valid keyword here%s", s.keyword(), importer.Hint(s.keyword(), slices.Sorted(maps.Keys(k))))
+		t.unsupported(s, "%q is not a valid keyword here%s", s.keyword(), importer.Hint(s.keyword(), slices.Sorted(maps.Keys(k))))
 	}
 }
 
-// markRead marks the statement's own line as understood.
+// markRead marks the statement's first line as understood. The line is reported as "not needed" unless the result uses it.
 func (t *translator) markRead(s *statement) { t.report.Needless(s.at, "") }
 
 // within reads a block whose opening line has no meaning of its own.
@@ -160,13 +160,13 @@ func (t *translator) needless(s *statement, format string, args ...any) {
 	t.inside(s, func(at importer.Place) { t.report.Needless(at, "part of the %s block above", s.keyword()) })
 }
 
-// lost marks a statement and its whole block as not supported.
-func (t *translator) lost(s *statement, format string, args ...any) {
+// unsupported marks a statement and its whole block as not supported.
+func (t *translator) unsupported(s *statement, format string, args ...any) {
 	t.report.Unsupported(s.at, format, args...)
 	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "part of the %s block above", s.keyword()) })
 }
 
-// inside calls mark for every line of the statement's block but its first and its braces.
+// inside calls mark for the line of every statement in the block of s, at any depth, except for the line of s itself.
 func (t *translator) inside(s *statement, mark func(importer.Place)) {
 	for _, sub := range s.block {
 		if sub.at != s.at {
@@ -176,17 +176,19 @@ func (t *translator) inside(s *statement, mark func(importer.Place)) {
 	}
 }
 
-// keep returns a handler that marks the line as understood, and calls do to store its value.
-func keep(do func(t *translator, s *statement)) handler {
+// understood returns a handler that marks the line as understood, and calls do to store its value.
+func understood(do func(t *translator, s *statement)) handler {
 	return func(t *translator, s *statement) { t.markRead(s); do(t, s) }
 }
 
 // store returns a handler that stores a keyword's first argument.
-func store(to *setting) handler { return keep(func(_ *translator, s *statement) { *to = s.setting() }) }
+func store(to *setting) handler {
+	return understood(func(_ *translator, s *statement) { *to = s.setting() })
+}
 
 // flag returns a handler that sets a setting to "yes" if the keyword is on, and otherwise to zero.
 func flag(to *setting) handler {
-	return keep(func(t *translator, s *statement) {
+	return understood(func(t *translator, s *statement) {
 		*to = setting{}
 		if t.on(s) {
 			*to = setting{s.at, "yes"}
@@ -199,19 +201,18 @@ func noteChanged(text string) handler {
 	return func(t *translator, s *statement) { t.changed(s, "%s", text) }
 }
 
-// noteNeedless returns a handler for a keyword that is not needed here.
 func noteNeedless(text string) handler {
 	return func(t *translator, s *statement) { t.needless(s, "%s", text) }
 }
 
-// noteLost returns a handler for an unsupported keyword. An empty block or value is merely not needed.
-func noteLost(text string) handler {
+// noteUnsupported returns a handler for an unsupported keyword. An empty block or value is merely not needed.
+func noteUnsupported(text string) handler {
 	return func(t *translator, s *statement) {
 		if (s.open || len(s.words) > 1) && len(s.block) == 0 && s.rest() == "" {
 			t.needless(s, "the block is empty")
 			return
 		}
-		t.lost(s, "%s", text)
+		t.unsupported(s, "%s", text)
 	}
 }
 

@@ -27,14 +27,14 @@ func mails() keywords {
 				add(line.at, append([]string{line.keyword()}, line.args()...))
 			}
 		},
-		"notification_email_from": keep(func(t *translator, s *statement) {
+		"notification_email_from": understood(func(t *translator, s *statement) {
 			t.site.mails.From = importer.Word{At: s.at, Text: s.rest()}
 		}),
-		"smtp_server": keep(func(t *translator, s *statement) {
+		"smtp_server": understood(func(t *translator, s *statement) {
 			host := s.arg(0)
 			port, err := importer.Port(cmp.Or(s.arg(1), "smtp"))
 			if err != nil {
-				t.lost(s, "%v", err)
+				t.unsupported(s, "%v", err)
 				return
 			}
 			if s.arg(1) != "" || strings.Count(host, ":") > 1 {
@@ -42,16 +42,16 @@ func mails() keywords {
 			}
 			t.site.mails.Server = importer.Word{At: s.at, Text: host}
 		}),
-		"smtp_connect_timeout": keep(func(t *translator, s *statement) {
+		"smtp_connect_timeout": understood(func(t *translator, s *statement) {
 			n := seconds(s.arg(0), 0)
 			if n == 0 {
-				t.lost(s, "%q is not a duration: use a number of seconds", s.arg(0))
+				t.unsupported(s, "%q is not a duration: use a number of seconds", s.arg(0))
 			}
 			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(int(math.Ceil(n.Seconds())))}
 		}),
 		"smtp_helo_name":     noteChanged("each node identifies itself to the mail server by its own name"),
-		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.yesNo(t) }),
-		"no_checker_emails":  keep(func(t *translator, s *statement) { t.site.checkerMails = setting{s.at, "no"} }),
+		"smtp_alert_checker": understood(func(t *translator, s *statement) { t.site.checkerMails = s.yesNo(t) }),
+		"no_checker_emails":  understood(func(t *translator, s *statement) { t.site.checkerMails = setting{s.at, "no"} }),
 		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.yesNo(t) },
 		"smtp_alert_vrrp":    mailSwitch,
 	}
@@ -59,13 +59,13 @@ func mails() keywords {
 }
 
 // mailSwitch handles smtp_alert for VRRP, which becomes email about moving addresses.
-var mailSwitch = keep(func(t *translator, s *statement) {
+var mailSwitch = understood(func(t *translator, s *statement) {
 	t.site.mails.Wanted = append(t.site.mails.Wanted, importer.Word{At: s.at, Text: s.yesNo(t).text})
 })
 
 // serverAlerts handles smtp_alert in a virtual or real server, which becomes the director's option "alerts".
 func serverAlerts(options *importer.Statement) handler {
-	return keep(func(t *translator, s *statement) {
+	return understood(func(t *translator, s *statement) {
 		*options = options.With(s.yesNo(t).option(alerts))
 	})
 }
@@ -78,34 +78,35 @@ func (s *statement) yesNo(t *translator) setting {
 	return setting{s.at, map[bool]string{true: "yes", false: "no"}[t.on(s)]}
 }
 
-// resolveServerAlerts sets the option "alerts" of each service and real server, from its own smtp_alert or the global
-// one, if the file has recipients. The option is left out where it equals the inherited value.
+// resolveServerAlerts sets the option "alerts" of each service and real server, from its own smtp_alert or else the global
+// one. A file without recipients gets no such options. A real server inherits the value from its service, and a service
+// defaults to yes, so the option is written only where it differs from that.
 func (s *site) resolveServerAlerts() {
-	all := cmp.Or(s.checkerMails, s.anyMails, setting{text: "yes"})
-	for _, v := range s.services {
+	globalSwitch := cmp.Or(s.checkerMails, s.anyMails, setting{text: "yes"})
+	for _, service := range s.services {
 		inherited := "yes"
-		for i, l := range v.Lines {
-			if l[0].Text != "virtual" && l[0].Text != "real" {
+		for i, line := range service.Lines {
+			if line[0].Text != "virtual" && line[0].Text != "real" {
 				continue
 			}
-			own := l.Option(alerts)
-			option := all.option(alerts)
-			if own >= 0 {
-				option = l[own]
-				l = slices.Delete(slices.Clone(l), own, own+1)
+			ownIndex := line.Option(alerts)
+			option := globalSwitch.option(alerts)
+			if ownIndex >= 0 {
+				option = line[ownIndex]
+				line = slices.Delete(slices.Clone(line), ownIndex, ownIndex+1)
 			}
 			option.Silent = option.Text == alerts+"="+inherited
-			if l[0].Text == "virtual" {
+			if line[0].Text == "virtual" {
 				_, inherited, _ = strings.Cut(option.Text, "=")
 			}
 			if option.At == (importer.Place{}) {
-				option.At = l[0].At
+				option.At = line[0].At
 			}
 			if len(s.mails.To) > 0 {
-				l = append(slices.Clip(l), option)
+				line = append(slices.Clip(line), option)
 				s.mails.Servers = s.mails.Servers || option.Text == alerts+"=yes"
 			}
-			v.Lines[i] = l
+			service.Lines[i] = line
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// This file writes the notify scripts: a promotable clone of ocf:systole:notify for each instance or sync group that
-// has some. The clone follows the group. The group must never depend on it, or wait for it.
+// This file translates the notify scripts. Each instance or sync group with scripts gets a promotable clone of
+// ocf:systole:notify, which is promoted where the resource group runs. The group must never depend on the clone, or wait for it.
 
 // notifications defines a unit's notify clones and their constraints. A node is master while it runs the group, even if
 // a route fails.
@@ -36,40 +36,40 @@ func (p *plan) notifications(c *importer.Config, u *unit, group string, routes [
 	}
 }
 
-// onlyHooks marks the lines of a unit without addresses. It returns true if the unit is still needed for its notify
-// scripts, such as one that claims a provider's floating IP.
-func (p *plan) onlyHooks(u *unit) bool {
+// neededForScripts reports whether a unit without addresses is still needed for its notify scripts, such as one that claims a
+// hosting provider's floating IP. It also records the answer in the report.
+func (p *plan) neededForScripts(u *unit) bool {
 	var all []*instance
 	for _, m := range u.members {
 		all = append(all, m.instances...)
 	}
-	own := slices.ContainsFunc(all, func(i *instance) bool { return len(i.calls) > 0 })
-	shared := slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return len(g.shared.calls) > 0 })
+	instanceScripts := slices.ContainsFunc(all, func(i *instance) bool { return len(i.calls) > 0 })
+	groupScripts := slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return len(g.shared.calls) > 0 })
 	for _, i := range all {
-		if own || shared {
+		if instanceScripts || groupScripts {
 			p.report.Changed(i.at, "this instance has no addresses, so its group only chooses the master, which runs the notify scripts")
 		} else {
 			p.report.Unsupported(i.at, "this instance is left out, because it has neither addresses nor notify scripts")
 		}
 	}
-	return own || shared
+	return instanceScripts || groupScripts
 }
 
 // events pairs each of keepalived's notify keywords with the agent's parameter.
-var events = [][2]string{{"notify_master", "master"}, {"notify_backup", "backup"}, {"notify_fault", "fault"}, {"notify_stop", "stop"}, {"notify", "any"}}
+var events = []struct{ keyword, param string }{{"notify_master", "master"}, {"notify_backup", "backup"}, {"notify_fault", "fault"}, {"notify_stop", "stop"}, {"notify", "any"}}
 
 // notifier defines the clone for one instance or sync group, if any node's file has a script, and returns its ID.
-func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance, h health) []string {
+func (p *plan) notifier(c *importer.Config, u *unit, kind string, instances []*instance, h health) []string {
 	var params []string
 	priorities := map[string]string{}
-	for _, e := range events {
+	for _, event := range events {
 		commands := map[string]string{}
-		for _, i := range of {
+		for _, i := range instances {
 			for _, call := range i.calls {
-				if call.event != e[0] {
+				if call.event != event.keyword {
 					continue
 				}
-				if e[1] == "any" {
+				if event.param == "any" { // the general script gets the kind, the name and the priority as arguments
 					call.command += " " + kind + " " + quoted(i.name)
 					priorities[i.node] = strconv.Itoa(i.score)
 					if kind == "INSTANCE" && slices.ContainsFunc(i.tracks, func(t track) bool { return t.weight != 0 }) {
@@ -84,18 +84,19 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 				commands[i.node] = call.command
 			}
 		}
-		params = append(params, p.param(e[1], commands, u.nodes())...)
+		params = append(params, p.param(event.param, commands, u.nodes())...)
 	}
 	if params == nil {
 		return nil
 	}
-	params = tidy(slices.Concat([]string{"unpromoted=unknown"}, params, p.param("priority", priorities, u.nodes())))
-	// The state is an operation's parameter, because a demoted instance keeps the resource parameters that it started with.
+	params = mergeParams(slices.Concat([]string{"unpromoted=unknown"}, params, p.param("priority", priorities, u.nodes())))
+	// "unpromoted" is the state that the scripts see on a node that is not master: BACKUP, FAULT or unknown. It is set on the
+	// operations, because a demoted instance keeps the resource parameters that it started with.
 	state := append([]string{"op_params", "unpromoted=BACKUP"}, h.sets("op_params", "unpromoted", "unknown", "FAULT")...)
 	ops := slices.Concat(
 		[]string{importer.Break, "op monitor", "role=Promoted", "interval=60s", "timeout=20s"},
 		[]string{importer.Break, "op monitor", "role=Unpromoted", "interval=61s", "timeout=20s"}, state,
 		[]string{importer.Break, "op demote", "interval=0s", "timeout=20s"}, state)
-	id := c.Define(importer.Object{Kind: "primitive", ID: of[0].name + "-notify", Words: slices.Concat([]string{"ocf:systole:notify"}, params, ops)})
+	id := c.Define(importer.Object{Kind: "primitive", ID: instances[0].name + "-notify", Words: slices.Concat([]string{"ocf:systole:notify"}, params, ops)})
 	return []string{c.Define(importer.Object{Kind: "clone", ID: id + "-everywhere", Words: []string{id, "meta", "promotable=true", "notify=true", "critical=false", retry}})}
 }

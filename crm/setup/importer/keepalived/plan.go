@@ -11,7 +11,7 @@ import (
 // This file merges the files of all machines. Example: lb1 and lb2 each define VI_1 and VI_2, in a sync group G. The
 // two [instance]s called VI_1 become one [member], and the members VI_1 and VI_2 form the [unit] G.
 
-// site is the content of one machine's file.
+// site is the parsed keepalived.conf of one machine. node is that machine's name, or "" if the user did not give it.
 type site struct {
 	node, file string
 	statements []*statement
@@ -35,8 +35,8 @@ type syncGroup struct {
 	at      importer.Place
 	name    string
 	members []setting
-	weights bool     // its instances keep the weights of their tracks
-	shared  instance // its own tracks and notifications
+	weights bool     // sync_group_tracking_weight is set, so the tracking weights of the instances count
+	shared  instance // the tracks and notify scripts that are set on the sync group itself
 }
 
 // syncDaemon is an lvs_sync_daemon line.
@@ -48,15 +48,15 @@ type syncDaemon struct {
 
 // plan is the merged content of all files.
 type plan struct {
-	report   *importer.Report
-	sites    []*site
-	nodes    []string // in the order of the files; nil if one is not known
-	members  []*member
-	units    []*unit
-	services []importer.Service
-	held     map[scope]importer.Place // addresses that a group has
-	watchers []*watcher
-	alike    [][2]importer.Place // pairs of equal lines in two files, which get the same outcome
+	report     *importer.Report
+	sites      []*site
+	nodes      []string // the node of each file, in order; nil unless every file was passed as NODE=FILE
+	members    []*member
+	units      []*unit
+	services   []importer.Service
+	held       map[scope]importer.Place // the line that first defined each virtual address
+	watchers   []*watcher
+	equalLines [][2]importer.Place // pairs of equal lines in two files, which get the same outcome
 }
 
 // member is one virtual router: an instance, with its counterparts in the other files.
@@ -69,7 +69,7 @@ type member struct {
 type unit struct {
 	name     string
 	members  []*member
-	groups   []*syncGroup // the same one in each file
+	groups   []*syncGroup // each file's definition of the sync group; empty for a single instance
 	director importer.Director
 }
 
@@ -94,7 +94,8 @@ func newPlan(report *importer.Report, sites []*site) *plan {
 	return p
 }
 
-// join adds an instance to the member that shares an address with it, else its name and router ID, else to a new one.
+// join adds an instance to the member that is the same virtual router in the other files, or starts a new member. It matches
+// first by a shared address, and then by name and router ID.
 func (p *plan) join(s *site, i *instance) {
 	find := func(same func(*instance) bool) int {
 		return slices.IndexFunc(p.members, func(m *member) bool {
@@ -107,14 +108,15 @@ func (p *plan) join(s *site, i *instance) {
 	if k < 0 {
 		k = find(func(j *instance) bool { return j.name == i.name && j.routerID == i.routerID })
 	}
-	if k < 0 && len(i.addresses) == 0 && i.routerID != 0 { // as two groups, both would be master
+	// Instances without addresses match by router ID alone. If they became two groups, both would be master at once.
+	if k < 0 && len(i.addresses) == 0 && i.routerID != 0 {
 		k = find(func(j *instance) bool { return len(j.addresses) == 0 && j.routerID == i.routerID && !s.has(j.name) })
 	}
 	if k < 0 {
 		name := i.name
-		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
+		if namesake := find(func(j *instance) bool { return j.name == i.name }); namesake >= 0 {
 			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
-			p.report.Changed(i.at, "a different virtual router at %s has the same name, so this instance is renamed to %s", p.members[k].instances[0].at, name)
+			p.report.Changed(i.at, "a different virtual router at %s has the same name, so this instance is renamed to %s", p.members[namesake].instances[0].at, name)
 		}
 		p.members = append(p.members, &member{name, []*instance{i}})
 		return
@@ -128,12 +130,12 @@ func (p *plan) join(s *site, i *instance) {
 
 // group sorts the members into units by their sync groups, in the order of the files.
 func (p *plan) group() {
-	in := map[*member]*unit{}
+	unitOf := map[*member]*unit{}
 	for _, s := range p.sites {
 		for _, g := range s.syncGroups {
 			g.shared.node, g.shared.name = s.node, g.name
 			u := &unit{name: g.name}
-			var of []*member
+			var listed []*member
 			for _, name := range g.members {
 				m := p.member(s, name.text)
 				if m == nil {
@@ -141,18 +143,18 @@ func (p *plan) group() {
 					continue
 				}
 				p.report.Taken(name.at)
-				of = append(of, m)
-				if in[m] != nil && len(u.members) == 0 { // its counterpart in another file
-					u = in[m]
+				listed = append(listed, m)
+				if unitOf[m] != nil && len(u.members) == 0 { // an earlier sync group, usually in another file, has this member
+					u = unitOf[m]
 				}
 			}
-			for _, m := range of {
+			for _, m := range listed {
 				switch {
-				case in[m] == nil:
-					in[m] = u
+				case unitOf[m] == nil:
+					unitOf[m] = u
 					u.members = append(u.members, m)
-				case in[m] != u:
-					p.report.Unsupported(g.at, "the instance %s is in two sync groups; it will fail over only with the group %s", m.name, in[m].name)
+				case unitOf[m] != u:
+					p.report.Unsupported(g.at, "the instance %s is in two sync groups; it will fail over only with the group %s", m.name, unitOf[m].name)
 				}
 			}
 			u.groups = append(u.groups, g)
@@ -160,20 +162,20 @@ func (p *plan) group() {
 		}
 	}
 	for _, m := range p.members {
-		if in[m] == nil {
-			in[m] = &unit{name: m.name, members: []*member{m}}
+		if unitOf[m] == nil {
+			unitOf[m] = &unit{name: m.name, members: []*member{m}}
 		}
-		if !slices.Contains(p.units, in[m]) {
-			p.units = append(p.units, in[m])
+		if !slices.Contains(p.units, unitOf[m]) {
+			p.units = append(p.units, unitOf[m])
 		}
 	}
 	for _, u := range p.units {
-		p.chooseLeader(u)
+		p.sortMembers(u)
 	}
 }
 
-// chooseLeader puts the member that the most files have first, because a unit runs on the nodes of its first member.
-func (p *plan) chooseLeader(u *unit) {
+// sortMembers puts the member that the most files have first, because a unit runs on the nodes of its first member.
+func (p *plan) sortMembers(u *unit) {
 	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.instances) - len(a.instances) })
 	for _, m := range u.members[1:] {
 		for _, i := range m.instances {
@@ -204,8 +206,8 @@ func (m *member) in(s *site) *instance {
 	return nil
 }
 
-// grouped reports whether a node's file has the unit in a sync group that disables tracking weights.
-func (u *unit) grouped(node string) bool {
+// ignoresWeights reports whether a node's file has the unit in a sync group that disables tracking weights.
+func (u *unit) ignoresWeights(node string) bool {
 	return slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return g.shared.node == node && !g.weights })
 }
 
@@ -225,8 +227,9 @@ func (u *unit) holds(a netip.Addr) bool {
 	})
 }
 
-// distribute gives each unit the services on its addresses, and returns the remaining services.
-func (p *plan) distribute() (rest importer.Director) {
+// distributeServices gives each unit the IPVS services on its addresses, and returns the services that no unit got.
+// If there is only one unit, it gets all services. A firewall mark has no address, so it goes to the first unit.
+func (p *plan) distributeServices() (rest importer.Director) {
 	all := importer.Director{Services: p.services}
 	all.DropInvalid(p.report)
 	for _, v := range all.Services {
@@ -265,7 +268,7 @@ func (p *plan) timeouts() (found importer.Statement) {
 	}
 	for _, s := range p.sites {
 		if found != nil && s.timeouts == nil {
-			p.report.Changed(found[0].At, everywhere, s.file)
+			p.report.Changed(found[0].At, missingLineNote, s.file)
 		}
 	}
 	return found
@@ -284,7 +287,8 @@ func (p *plan) sync(u *unit) importer.Sync {
 			found = d
 		}
 		devices[s.node] = d.Interface
-		switch same := d.ID == found.ID && d.Group == found.Group && d.MaxLen == found.MaxLen; {
+		same := d.ID == found.ID && d.Group == found.Group && d.MaxLen == found.MaxLen
+		switch {
 		case !same:
 			p.report.Unsupported(d.At, "this setting differs from the one at %s, which is used instead", found.At)
 		case p.nodes == nil && d.Interface != found.Interface:
@@ -301,7 +305,7 @@ func (p *plan) sync(u *unit) importer.Sync {
 	return found
 }
 
-// daemon returns a file's sync daemon for a unit. One that names no instance belongs to the first unit.
+// daemon returns the sync daemon that a file sets for a unit. A daemon that names no instance belongs to the first unit.
 func (p *plan) daemon(s *site, u *unit) (importer.Sync, bool) {
 	for _, d := range s.sync {
 		m := p.member(s, d.instance)

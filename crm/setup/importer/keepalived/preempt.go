@@ -16,20 +16,20 @@ import (
 // NAME-settled is 1 on a node that has been healthy for its delay. Either outweighs any priority.
 
 const (
-	// sticky is above the greatest difference of two scores made of priorities.
-	sticky = 10_000
+	// stickyScore is greater than any difference between two scores that come from priorities.
+	stickyScore = 10_000
 	// maxDelay is the greatest preempt_delay, in seconds.
 	maxDelay = 1000
-	// leastDelay is the default delay. It lets the best node get the group first when all nodes start together.
-	leastDelay = 3 * time.Second
+	// defaultDelay applies to a node without preempt_delay. It lets the best node get the group when all nodes start together.
+	defaultDelay = 3 * time.Second
 )
 
 // preemption holds the merged preemption settings of a unit: the VRRP instances that become one resource group.
 type preemption struct {
-	// stays is true if no node ever takes the group from another.
-	stays bool
-	// safe lists the nodes from which no other takes the group, unless stays is true.
-	safe []string
+	// neverPreempted is true if no node ever takes the group from a working node.
+	neverPreempted bool
+	// protected lists the nodes from which no other node takes the group. It is nil if neverPreempted is true.
+	protected []string
 	// delays has preempt_delay by node; nil if no node has one.
 	delays map[string]time.Duration
 }
@@ -37,8 +37,8 @@ type preemption struct {
 func (r preemption) delayed() bool { return r.delays != nil }
 
 func (r preemption) stickiness() int {
-	if r.stays {
-		return sticky
+	if r.neverPreempted {
+		return stickyScore
 	}
 	return 0
 }
@@ -46,33 +46,36 @@ func (r preemption) stickiness() int {
 // preemption reads the settings of a unit's first member. Without weights, only the node with the highest priority can preempt.
 func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 	instances := u.members[0].instances
-	contenders := instances // those that could ever take the group from another
+	contenders := instances // the instances whose priority can ever exceed the master's
 	hasWeights := slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight != 0 })
 	if p.nodes == nil || !hasWeights {
 		contenders = []*instance{slices.MaxFunc(instances, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
 	}
 	preempts := func(i *instance) bool { return i.noPreempt == setting{} }
-	r.stays = !slices.ContainsFunc(contenders, preempts)
-	if !r.stays && slices.ContainsFunc(contenders, func(i *instance) bool { return preempts(i) && i.delay != setting{} }) {
+	r.neverPreempted = !slices.ContainsFunc(contenders, preempts)
+	if !r.neverPreempted && slices.ContainsFunc(contenders, func(i *instance) bool { return preempts(i) && i.delay != setting{} }) {
 		r.delays = map[string]time.Duration{}
 	}
 	for _, i := range instances {
 		othersPreempt := slices.ContainsFunc(contenders, func(j *instance) bool { return j != i && preempts(j) })
-		if !r.stays && len(contenders) > 1 && !othersPreempt {
-			r.safe = append(r.safe, i.node)
+		if !r.neverPreempted && len(contenders) > 1 && !othersPreempt {
+			r.protected = append(r.protected, i.node)
 		}
 		if r.delayed() {
 			r.delays[i.node] = max(r.delays[i.node], seconds(i.delay.text, 0))
 		}
 	}
-	for _, m := range u.members { // the rest only marks the source lines
+	// The result is complete. This loop only tells the user what became of each source line.
+	for _, m := range u.members {
 		for _, i := range m.instances {
-			switch contends := slices.ContainsFunc(contenders, func(j *instance) bool { return j.node == i.node }); {
-			case r.stays && contends:
-				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d; this outweighs every priority, so resources do not fail back when a node returns", sticky)
+			contends := slices.ContainsFunc(contenders, func(j *instance) bool { return j.node == i.node })
+			differsFromGroup := preempts(i) == r.neverPreempted
+			switch {
+			case r.neverPreempted && contends:
+				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d; this outweighs every priority, so resources do not fail back when a node returns", stickyScore)
 			case contends:
 				p.report.Taken(i.noPreempt.at)
-			case preempts(i) == r.stays && slices.ContainsFunc(instances, func(j *instance) bool { return j.score < i.score }):
+			case differsFromGroup && slices.ContainsFunc(instances, func(j *instance) bool { return j.score < i.score }):
 				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance (defined at %s)", contenders[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
@@ -88,30 +91,30 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 // marker returns the group member that sets the attribute NAME-here.
 func marker(u *unit) watcher { return watcher{name: u.name + "-here", agent: "track"} }
 
-// needsMarker reports whether the group needs its [marker].
-func (r preemption) needsMarker() bool { return r.safe != nil || r.delayed() }
+func (r preemption) needsMarker() bool { return r.protected != nil || r.delayed() }
 
 // definePreemption defines the location rules on NAME-here and NAME-settled.
 func (p *plan) definePreemption(c *importer.Config, u *unit, group string, r preemption, h health) {
 	owner := marker(u)
-	if r.safe != nil {
-		locate(c, group+"-stays", group, strconv.Itoa(2*sticky), p.on(u, r.safe, owner.attribute(), "eq", "1"))
+	if r.protected != nil {
+		locate(c, group+"-stays", group, strconv.Itoa(2*stickyScore), p.on(u, r.protected, owner.attribute(), "eq", "1"))
 	}
 	if !r.delayed() {
 		return
 	}
 	rise := map[string]string{}
 	for node, d := range r.delays {
-		rise[node] = importer.Span(cmp.Or(d, leastDelay))
+		rise[node] = importer.Span(cmp.Or(d, defaultDelay))
 	}
 	params := slices.Concat([]string{"initial=0"}, p.param("rise", rise, u.nodes()), h.sets("params", "value", "0", "0"))
 	settled := p.watch(c, watcher{name: u.name + "-settled", agent: "track", params: params}, u.nodes())
-	locate(c, group+"-delay", group, strconv.Itoa(sticky), []condition{{owner.attribute(), "eq", "1"}, {settled, "eq", "1"}})
+	locate(c, group+"-delay", group, strconv.Itoa(stickyScore), []condition{{owner.attribute(), "eq", "1"}, {settled, "eq", "1"}})
 }
 
-// defineDelayed defines a watcher that applies a tracking weight only after preempt_delay, and returns its attribute. A
-// gain waits for the node's own delay, and a loss for the shortest delay of the other nodes. The watcher restarts
-// whenever the track has been unknown or faulty.
+// defineDelayed defines a watcher (a clone that sets a node attribute) that applies a tracking weight only after
+// preempt_delay, and returns the attribute's name. A higher score lets this node preempt, so it waits for this node's delay. A
+// lower score lets another node preempt, so it waits for the shortest delay of the other nodes. The watcher restarts whenever
+// the tracked item has been unknown or faulty.
 func (p *plan) defineDelayed(c *importer.Config, u *unit, w watcher, nodes []string, r preemption, h health) string {
 	rise, fall := map[string]string{}, map[string]string{}
 	for node, own := range r.delays {

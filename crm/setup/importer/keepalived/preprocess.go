@@ -15,12 +15,12 @@ import (
 
 // These limits keep a few lines of source from filling the memory.
 const (
-	maxRead     = 1_000_000 // lines of one machine's files, each as often as it is included
-	maxFiles    = 100_000   // that include lines match, each as often as it is matched
-	maxLines    = 100_000
-	maxLine     = 16 << 10
-	maxNesting  = 16 // include files, and definitions in definitions
-	maxExpanded = 8 << 20
+	maxRead     = 1_000_000 // lines read for one machine; a file that is included twice counts twice
+	maxFiles    = 100_000   // files matched by include lines, also with repeats
+	maxLines    = 100_000   // lines produced by expansion
+	maxLine     = 16 << 10  // bytes in one line
+	maxNesting  = 16        // depth of includes, and of definitions within definitions
+	maxExpanded = 8 << 20   // bytes produced by expansion
 )
 
 // home is the directory of keepalived.conf on its original machine.
@@ -40,23 +40,23 @@ type definition struct {
 
 // preprocessor turns one machine's files into lines.
 type preprocessor struct {
-	configID string   // of the machine, which @ID lines are for; "" is unknown
-	ids      []string // of all machines whose files are here
+	configID string   // this machine's ID, which @ID conditions are compared with; "" if unknown
+	ids      []string // the IDs of all machines whose files are being imported
 	open     importer.Opener
 	report   *importer.Report
 
-	params   map[string]definition
-	defined  []importer.Place // all lines of definitions, which may contain a secret
-	lines    []line           // the result
-	read     int              // lines of files
-	matched  int              // files of include lines
-	made     int              // lines that definitions and repetitions have made
-	size     int              // their bytes
-	err      error            // a limit has ended the reading
-	seen     []string         // the files being read, outermost first
-	dir      string           // of the file, on its machine
-	selected bool             // some @ condition has matched this machine
-	foreign  []line           // the @ conditions, by ID, for machines whose files were not given
+	params     map[string]definition
+	defined    []importer.Place // all lines of definitions, which may contain a secret
+	lines      []line           // the result
+	read       int              // the count for maxRead
+	matched    int              // the count for maxFiles
+	made       int              // the count for maxLines
+	size       int              // the count for maxExpanded
+	err        error            // set once maxRead or maxFiles is exceeded, which ends the reading
+	seen       []string         // the files being read, outermost first
+	dir        string           // the current file's directory on its original machine
+	selected   bool             // some @ condition has matched this machine
+	unknownIDs []line           // the @ conditions for machines whose files were not given; text is the ID
 }
 
 // file preprocesses one file, which was in the directory dir on its machine.
@@ -88,7 +88,8 @@ func (p *preprocessor) file(f importer.File, dir string) {
 			next := ""
 			for ; next == "" && i+1 < len(src); i++ {
 				place := importer.Place{File: f.Name, Line: i + 2}
-				if next = strings.TrimSpace(importer.Uncommented(src[i+1], comments)); next == "" {
+				next = strings.TrimSpace(importer.Uncommented(src[i+1], comments))
+				if next == "" {
 					p.report.Comment(place)
 					continue
 				}
@@ -158,34 +159,35 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 	p.lines = append(p.lines, line{at[0], text})
 }
 
-// condition takes @ID or @^ID off a line, and says whether the line is for this machine.
-func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest string, here bool) {
+// condition strips @ID or @^ID from text, and reports whether the rest applies to this machine. wholeLine is true if text is a
+// source line, and false if it came from an expansion.
+func (p *preprocessor) condition(at importer.Place, text string, wholeLine bool) (rest string, applies bool) {
 	id := text[1:]
 	if i := strings.IndexAny(id, " \t\n"); i >= 0 {
 		id, rest = id[:i], strings.TrimSpace(id[i:])
 	}
-	id, not := strings.CutPrefix(id, "^")
+	id, negated := strings.CutPrefix(id, "^")
 	switch {
 	case p.configID == "":
 		p.report.Unsupported(at, "this line depends on whether the machine's config-id is %q; specify which machine this file is from (NODE=FILE)", id)
 		return "", false
-	case (id == p.configID) != not:
+	case (id == p.configID) != negated:
 		p.selected = true
 		return rest, true
 	case !slices.Contains(p.ids, id):
-		p.foreign = append(p.foreign, line{at, id})
+		p.unknownIDs = append(p.unknownIDs, line{at, id})
 		return "", false
 	}
-	if own { // otherwise the source line expands to other lines too
+	if wholeLine { // otherwise the source line expands to other lines too
 		p.report.Needless(at, "the @ condition excludes this line on machine %q", p.configID)
 	}
 	return "", false
 }
 
-// reportForeign reports the lines for unknown machines. If no condition has matched this machine, keepalived probably
+// reportUnknownIDs reports the lines for unknown machines. If no condition has matched this machine, keepalived probably
 // ran with another --config-id, so those lines may have been in effect.
-func (p *preprocessor) reportForeign() {
-	for _, l := range p.foreign {
+func (p *preprocessor) reportUnknownIDs() {
+	for _, l := range p.unknownIDs {
 		if p.selected {
 			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)
 		} else {
@@ -312,9 +314,9 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 			p.report.Unsupported(at[0], "~%s: %v", kind, err)
 		}
 	}
-	before := map[string]definition{}
+	shadowed := map[string]definition{}
 	for _, n := range names {
-		before[n] = p.params[n]
+		shadowed[n] = p.params[n]
 	}
 	for _, row := range rows {
 		if len(row) != len(names) {
@@ -326,7 +328,7 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 		}
 		p.expand(at, rest, depth+1)
 	}
-	for n, d := range before {
+	for n, d := range shadowed {
 		p.params[n] = d
 		if d.at == nil {
 			delete(p.params, n)
@@ -377,21 +379,21 @@ func sequence(args []string, hex bool) ([][]string, error) {
 	default:
 		return nil, fmt.Errorf("expected at most 3 numbers (start, step and end), but found %d", len(n))
 	}
-	if n[1] == 0 || (n[2]-n[0])/n[1] < 0 || (n[2]-n[0])/n[1] > maxLines/10 {
-		return nil, fmt.Errorf("counting from %d in steps of %d never reaches %d", n[0], n[1], n[2])
+	start, step, end := n[0], n[1], n[2]
+	if step == 0 || (end-start)/step < 0 || (end-start)/step > maxLines/10 {
+		return nil, fmt.Errorf("counting from %d in steps of %d never reaches %d", start, step, end)
 	}
 	format := "%d"
 	if hex {
 		format = "%x"
 	}
 	var out [][]string
-	for v := n[0]; n[1] > 0 && v <= n[2] || n[1] < 0 && v >= n[2]; v += n[1] {
+	for v := start; step > 0 && v <= end || step < 0 && v >= end; v += step {
 		out = append(out, []string{fmt.Sprintf(format, v)})
 	}
 	return out, nil
 }
 
-// include preprocesses the files that a pattern matches.
 func (p *preprocessor) include(from importer.File, at importer.Place, pattern string) {
 	if p.open == nil || len(p.seen) > maxNesting {
 		p.report.Unsupported(at, "%s is not read by this import; pass it as a separate file", pattern)

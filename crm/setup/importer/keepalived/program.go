@@ -17,8 +17,8 @@ import (
 // script is a program whose result is tracked: a vrrp_script, or a vrrp_track_process.
 type script struct {
 	at                            importer.Place
-	program                       *statement // the line that names it
-	command                       string     // as it is run here
+	program                       *statement // the "script" or "process" line
+	command                       string     // the command line that the cluster will run
 	interval, timeout, rise, fall setting
 	weight                        int
 	reverse                       bool
@@ -37,16 +37,16 @@ func (t *translator) script(s *statement) {
 	p := &script{at: s.at}
 	var user []string
 	t.each(s.block, p.weighted(keywords{
-		"script":    keep(func(_ *translator, s *statement) { p.program, p.command = s, s.rest() }),
+		"script":    understood(func(_ *translator, s *statement) { p.program, p.command = s, s.rest() }),
 		"interval":  store(&p.interval),
 		"timeout":   store(&p.timeout),
 		"rise":      store(&p.rise),
 		"fall":      store(&p.fall),
-		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
+		"user":      understood(func(_ *translator, s *statement) { user = s.args() }),
 		"init_fail": noteNeedless("Systole always waits for the results of a node's tracked scripts before making the node active"),
 	}))
 	if p.program == nil {
-		t.lost(s, "no script is specified")
+		t.unsupported(s, "no script is specified")
 		return
 	}
 	if words, ok := t.program(p.program, p.command, user); ok {
@@ -61,16 +61,16 @@ func (t *translator) process(s *statement) {
 	t.markRead(s)
 	const byName = "Systole checks only that at least one process with this name is running: use a vrrp_script to count processes or match their parameters"
 	p := &script{at: s.at} // keepalived.conf(5) says that the default weight is 1, but keepalived 2.2.7 takes 0
-	// The check runs every second, so a delay is a number of checks after the first.
+	// The check runs every second, so a delay of N seconds becomes a rise or fall count of N+1 checks.
 	delay := func(counts ...*setting) handler {
-		return keep(func(_ *translator, s *statement) {
+		return understood(func(_ *translator, s *statement) {
 			for _, count := range counts {
 				*count = setting{s.at, strconv.Itoa(1 + int(math.Ceil(seconds(s.arg(0), 0).Seconds())))}
 			}
 		})
 	}
 	k := p.weighted(keywords{
-		"process": keep(func(t *translator, s *statement) {
+		"process": understood(func(t *translator, s *statement) {
 			p.program, p.command = s, "/usr/bin/pgrep -x "+quoted(regexp.QuoteMeta(shortName(s.arg(0))))
 			t.warnIfNeedsKeepalived(s, p.command)
 			if len(s.args()) > 1 {
@@ -79,24 +79,25 @@ func (t *translator) process(s *statement) {
 		}),
 		"delay": delay(&p.rise, &p.fall), "fork_delay": delay(&p.rise), "terminate_delay": delay(&p.fall),
 	})
-	k.alias(noteLost(byName), "quorum_max", "param_match", "full_command")
+	k.alias(noteUnsupported(byName), "quorum_max", "param_match", "full_command")
 	k["quorum"] = func(t *translator, s *statement) {
 		if s.arg(0) == "1" {
 			t.needless(s, noEffect)
 		} else {
-			t.lost(s, byName)
+			t.unsupported(s, byName)
 		}
 	}
 	t.each(s.block, k)
 	if p.program == nil {
-		t.lost(s, "no process is specified")
+		t.unsupported(s, "no process is specified")
 		return
 	}
 	t.site.scripts[s.arg(0)] = p
 }
 
+// weighted adds the keyword "weight" to k.
 func (p *script) weighted(k keywords) keywords {
-	k["weight"] = keep(func(t *translator, s *statement) {
+	k["weight"] = understood(func(t *translator, s *statement) {
 		p.weightAt = s.at
 		p.weight, p.reverse = t.weight(s, s.args())
 	})
@@ -133,6 +134,7 @@ func (t *translator) notifyCommand(s *statement) (words []string, ok bool) {
 	return t.program(s, s.arg(0), s.args()[1:])
 }
 
+// call adds a notify script to an instance.
 func (t *translator) call(s *statement, i *instance) {
 	if words, ok := t.notifyCommand(s); ok {
 		i.calls = append(i.calls, call{s.at, s.keyword(), t.commandLine(s, words)})
@@ -147,7 +149,7 @@ var operator = regexp.MustCompile("^([0-9]*[<>]|[|&;]|[$][(]|`)")
 func (t *translator) program(s *statement, command string, user []string) (words []string, ok bool) {
 	words, err := process.Words(plaintext.Typed(command))
 	if err != nil || len(words) == 0 {
-		t.lost(s, "%q is not a command", command)
+		t.unsupported(s, "%q is not a command", command)
 		return nil, false
 	}
 	t.warnIfNeedsKeepalived(s, command)
@@ -197,12 +199,12 @@ func quoted(w string) string {
 	return w
 }
 
-// hook returns a handler that adds a notify script to the director's options. The director splits it at blanks.
+// hook returns a handler that adds a notify script to the director's options. The director splits the command at blanks.
 func hook(options *importer.Statement, name string) handler {
-	return keep(func(t *translator, s *statement) {
+	return understood(func(t *translator, s *statement) {
 		words, ok := t.notifyCommand(s)
 		if i := slices.IndexFunc(words, func(w string) bool { return w == "" || strings.ContainsAny(w, " \t") }); i >= 0 {
-			t.lost(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", words[i])
+			t.unsupported(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", words[i])
 		} else if ok {
 			*options = options.With(importer.Word{At: s.at, Text: importer.Option(name, strings.Join(words, " "))})
 		}

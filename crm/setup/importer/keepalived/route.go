@@ -19,16 +19,17 @@ type route struct {
 	untracked                                                   bool // no_track
 }
 
-// otherRoutes are the keywords of routes that do not simply lead to a gateway or a device.
-var otherRoutes = []string{"blackhole", "unreachable", "prohibit", "throw", "local", "broadcast", "multicast", "anycast", "nat", "nexthop", "encap", "tos", "dsfield", "from"}
+// unsupportedRouteWords are the keywords of routes that do not simply lead to a gateway or a device.
+var unsupportedRouteWords = []string{"blackhole", "unreachable", "prohibit", "throw", "local", "broadcast", "multicast", "anycast", "nat", "nexthop", "encap", "tos", "dsfield", "from"}
 
 func (t *translator) routes(s *statement, i *instance) {
 	t.report.Comment(s.at)
 	for _, line := range s.block {
 		t.markRead(line)
 		r, problem := t.route(line)
-		if problem = cmp.Or(problem, r.problem()); problem != "" {
-			t.lost(line, "%s", problem)
+		problem = cmp.Or(problem, r.problem())
+		if problem != "" {
+			t.unsupported(line, "%s", problem)
 			continue
 		}
 		i.routes = append(i.routes, r)
@@ -46,13 +47,14 @@ func (t *translator) route(s *statement) (r route, problem string) {
 	}
 	words := slices.DeleteFunc(append([]string{s.keyword()}, s.args()...), func(w string) bool { return w == "unicast" || w == "inet" || w == "inet6" })
 	isKnown := func(w string) bool {
-		isKeyword := values[w] != nil || w == "onlink" || w == "no_track" || slices.Contains(otherRoutes, w)
+		isKeyword := values[w] != nil || w == "onlink" || w == "no_track" || slices.Contains(unsupportedRouteWords, w)
 		return isKeyword || r.destination == "" && isDestination(w)
 	}
 	for len(words) > 0 {
 		name := words[0]
-		switch words = words[1:]; {
-		case slices.Contains(otherRoutes, name):
+		words = words[1:]
+		switch {
+		case slices.Contains(unsupportedRouteWords, name):
 			return r, "the Route agent does not support routes with " + name + ": set the route in the system's network configuration"
 		case name == "onlink":
 			r.onlink = "true"
@@ -107,11 +109,11 @@ func isDestination(s string) bool {
 	return err == nil || isAddress(s) || s == "default" || s == "default6"
 }
 
-// routes defines the routes of an instance. Those to the same destination in several files are one resource.
+// routes defines a virtual router's routes, and returns their IDs. The files' routes to one destination become one resource.
 func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 	type key struct {
 		destination, table string
-		nth                int // in its file
+		nth                int // tells apart several routes to the same destination in one file
 	}
 	var order []key
 	all := map[key]map[string]route{} // by node
@@ -141,21 +143,21 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 
 // attach lets routes, and addresses that only some nodes have, follow a group. They are not members, so that one that
 // fails does not stop the others. They start in order, since a gateway may be reached by an earlier route.
-func attach(c *importer.Config, group string, routes []string) {
-	for n, id := range routes {
+func attach(c *importer.Config, group string, followers []string) {
+	for n, id := range followers {
 		c.Define(importer.Object{Kind: "colocation", ID: id + "-with-" + group, Words: []string{"inf:", id, group}})
 		c.Define(importer.Object{Kind: "order", ID: id + "-after-" + group, Words: []string{"Mandatory:", group, id}})
 		if n > 0 {
-			c.Define(importer.Object{Kind: "order", ID: id + "-in-turn", Words: []string{"Optional:", routes[n-1], id}})
+			c.Define(importer.Object{Kind: "order", ID: id + "-in-turn", Words: []string{"Optional:", followers[n-1], id}})
 		}
 	}
 }
 
 // routeObject returns the primitive for a route, given by node. It is not critical: if it fails, the addresses stay.
-func (p *plan) routeObject(u *unit, destination string, on map[string]route) importer.Object {
-	has := slices.DeleteFunc(u.nodes(), func(node string) bool { _, ok := on[node]; return !ok })
+func (p *plan) routeObject(u *unit, destination string, byNode map[string]route) importer.Object {
+	nodesWithRoute := slices.DeleteFunc(u.nodes(), func(node string) bool { _, ok := byNode[node]; return !ok })
 	words := []string{importer.Set("destination", destination)}
-	for _, v := range []struct {
+	for _, param := range []struct {
 		name string
 		of   func(route) string
 	}{
@@ -164,20 +166,20 @@ func (p *plan) routeObject(u *unit, destination string, on map[string]route) imp
 		{"metric", func(r route) string { return r.metric }}, {"onlink", func(r route) string { return r.onlink }},
 	} {
 		values := map[string]string{}
-		for node, r := range on {
-			if v.of(r) != "" {
-				values[node] = v.of(r)
+		for node, r := range byNode {
+			if param.of(r) != "" {
+				values[node] = param.of(r)
 			}
 		}
-		words = append(words, p.param(v.name, values, has)...)
+		words = append(words, p.param(param.name, values, nodesWithRoute)...)
 	}
 	skips := map[string]string{}
 	for _, node := range u.nodes() {
-		if !slices.Contains(has, node) && p.nodes != nil {
+		if !slices.Contains(nodesWithRoute, node) && p.nodes != nil {
 			skips[node] = "true"
 		}
 	}
-	words = tidy(append(words, importer.PerNode("skip", skips)...))
+	words = mergeParams(append(words, importer.PerNode("skip", skips)...))
 	return importer.Object{Kind: "primitive", ID: u.name + "-route", Words: slices.Concat([]string{"ocf:systole:Route"}, words,
 		[]string{importer.Break, "meta", "critical=false", retry, importer.Break, "op monitor", "interval=10s", "timeout=20s"})}
 }

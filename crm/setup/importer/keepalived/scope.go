@@ -17,7 +17,7 @@ func isPerLink(ip netip.Addr) bool { return ip.Is6() && ip.IsLinkLocalUnicast() 
 // addressKey matches an instance's address across the files of several machines, whose devices may have different names.
 type addressKey struct {
 	ip netip.Addr
-	// device numbers the instance's devices that have a link-local address; otherwise it is 0.
+	// device is 0, unless the instance has this link-local address on several devices: then it is the index among them.
 	device int
 }
 
@@ -40,22 +40,23 @@ type scope struct {
 	node, device string
 }
 
-// claim reserves an address, whose device by node is in on. If it is already taken, claim returns the earlier line.
-func (p *plan) claim(a address, on map[string]string) (by importer.Place, taken bool) {
+// claim reserves an address for one resource. deviceByNode has the address's device on each node. If the address is already
+// reserved, claim returns the line that reserved it, and true.
+func (p *plan) claim(a address, deviceByNode map[string]string) (earlier importer.Place, taken bool) {
 	scopes := []scope{{ip: a.ip}}
 	if isPerLink(a.ip) {
 		scopes = nil
-		for _, node := range slices.Sorted(maps.Keys(on)) {
-			scopes = append(scopes, scope{a.ip, node, on[node]})
+		for _, node := range slices.Sorted(maps.Keys(deviceByNode)) {
+			scopes = append(scopes, scope{a.ip, node, deviceByNode[node]})
 		}
 	}
 	for _, s := range scopes {
-		if by, taken = p.held[s]; taken {
-			return by, true
+		if earlier, taken = p.held[s]; taken {
+			return earlier, true
 		}
 	}
 	for _, s := range scopes {
 		p.held[s] = a.at
 	}
-	return by, false
+	return earlier, false
 }

@@ -17,48 +17,49 @@ func (p *plan) mergeServices() {
 	}
 	first := map[string]known{}
 	for n, s := range p.sites {
-		own := map[string]bool{}
+		inThisFile := map[string]bool{}
 		for _, v := range s.services {
-			own[v.Name()] = true
-			switch w, ok := first[v.Name()]; {
-			case !ok && n > 0:
+			inThisFile[v.Name()] = true
+			earlier, seen := first[v.Name()]
+			if !seen && n > 0 {
 				p.report.Changed(v.At, "%s appears only in this file, but every director will now serve it", v.Name())
-				fallthrough
-			case !ok:
+			}
+			switch {
+			case !seen:
 				first[v.Name()] = known{v, s}
-				fallthrough
-			case w.site == s: // twice in one file
+				p.services = append(p.services, v)
+			case earlier.site == s: // defined twice in one file; DropInvalid reports that later
 				p.services = append(p.services, v)
 			default:
-				p.compare(w.service, v)
+				p.compare(earlier.service, v)
 			}
 		}
 		for _, v := range p.services {
-			if !own[v.Name()] {
+			if !inThisFile[v.Name()] {
 				p.report.Changed(v.At, "this service is missing from %s, but every director will now serve it", s.file)
 			}
 		}
 	}
 }
 
-// everywhere is the note for a line that now applies to all directors, although another file lacks it.
-const everywhere = "%s does not have this line, but the line now applies to every director; if that is wrong, make the files agree"
+// missingLineNote is the note for a line that now applies to all directors, although another file lacks it.
+const missingLineNote = "%s does not have this line, but the line now applies to every director; if that is wrong, make the files agree"
 
 // compare reports where two files differ in a service, at the lines of both.
 func (p *plan) compare(first, other importer.Service) {
-	firsts, others := parts(first), parts(other)
+	firstParts, otherParts := parts(first), parts(other)
 	for _, l := range first.Lines {
-		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
+		if key := partKey(l); l[0].Text != "check" && otherParts[key] == nil {
 			p.report.Changed(l[0].At, "this server is missing from the service definition at %s, but will now be used by every director", other.At)
 		}
 	}
 	for _, head := range other.Lines {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
-		case firsts[key] == nil:
+		case firstParts[key] == nil:
 			p.report.Unsupported(head[0].At, "this line is left out: the import uses the definition at %s for the service %s, and that definition does not have this line", first.At, first.Name())
 		default:
-			p.comparePart(firsts[key], others[key])
+			p.comparePart(firstParts[key], otherParts[key])
 		}
 	}
 }
@@ -81,23 +82,23 @@ func partKey(l importer.Statement) string {
 	return l[0].Text + " " + what
 }
 
-// comparePart compares the lines of a part in both directions.
+// comparePart reports each word that only one of two files has for a service or server. The first file's words are used.
 func (p *plan) comparePart(first, other []importer.Statement) {
 	for _, l := range other {
-		like := counterpart(first, l)
+		match := counterpart(first, l)
 		for _, w := range l {
-			if i := indexOfWord(like, w); i >= 0 {
-				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
+			if i := indexOfWord(match, w); i >= 0 {
+				p.equalLines = append(p.equalLines, [2]importer.Place{w.At, match[i].At})
 			} else if partKey(l) != noCheck {
 				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", first[0][0].At)
 			}
 		}
 	}
 	for _, l := range first {
-		like := counterpart(other, l)
+		match := counterpart(other, l)
 		for _, w := range l {
-			if indexOfWord(like, w) < 0 && w.Text != "" && partKey(l) != noCheck {
-				p.report.Changed(w.At, everywhere, other[0][0].At)
+			if indexOfWord(match, w) < 0 && w.Text != "" && partKey(l) != noCheck {
+				p.report.Changed(w.At, missingLineNote, other[0][0].At)
 			}
 		}
 	}
@@ -119,7 +120,6 @@ func counterpart(lines []importer.Statement, l importer.Statement) (found import
 	return found
 }
 
-// indexOfWord returns the index of a word in a line, or -1.
 func indexOfWord(l importer.Statement, w importer.Word) int {
 	return slices.IndexFunc(l, func(o importer.Word) bool { return o.Text == w.Text && o.Silent == w.Silent })
 }

@@ -10,7 +10,6 @@ import (
 
 // This file reads what an instance tracks, including its own interfaces, which are tracked implicitly. See watch.go.
 
-// trackKind is the kind of thing that is tracked.
 type trackKind int
 
 const (
@@ -21,10 +20,10 @@ const (
 
 // track is a line of track_interface, track_script, track_process or track_file, or a device that an instance needs.
 type track struct {
-	at       importer.Place // zero for a device that no such line names
+	at       importer.Place // zero for an implicit track
 	kind     trackKind
 	name     string
-	weight   int // 0: a failure forbids the node
+	weight   int // 0 means that a failure bans the node, instead of changing its priority
 	weightAt importer.Place
 	reverse  bool
 }
@@ -53,7 +52,7 @@ func tracking(i *instance) keywords {
 	of := func(kind trackKind) handler { return func(t *translator, s *statement) { t.tracks(s, i, kind) } }
 	return keywords{
 		"track_interface": of(linkTrack), "track_script": of(scriptTrack), "track_process": of(scriptTrack), "track_file": of(fileTrack),
-		"track_bfd": noteLost("BFD is not supported: use a vrrp_script to check the neighbour"),
+		"track_bfd": noteUnsupported("BFD is not supported: use a vrrp_script to check the neighbour"),
 	}
 }
 
@@ -63,18 +62,19 @@ func (t *translator) tracks(s *statement, i *instance, kind trackKind) {
 	for _, line := range s.block {
 		t.markRead(line)
 		tr := track{at: line.at, kind: kind, name: line.keyword()}
-		switch p, f := t.site.scripts[tr.name], t.site.files[tr.name]; {
-		case kind == scriptTrack && p == nil:
-			t.lost(line, "there is no vrrp_script or vrrp_track_process named %s", tr.name)
+		script, file := t.site.scripts[tr.name], t.site.files[tr.name]
+		switch {
+		case kind == scriptTrack && script == nil:
+			t.unsupported(line, "there is no vrrp_script or vrrp_track_process named %s", tr.name)
 			continue
 		case kind == scriptTrack:
-			tr.weight, tr.weightAt, tr.reverse = p.weight, p.weightAt, p.reverse
-		case kind == fileTrack && (f.path.text == "" || f.path.text[0] != '/'):
-			t.lost(line, "track_file %s is not defined, or its file path is not absolute", tr.name)
+			tr.weight, tr.weightAt, tr.reverse = script.weight, script.weightAt, script.reverse
+		case kind == fileTrack && (file.path.text == "" || file.path.text[0] != '/'):
+			t.unsupported(line, "track_file %s is not defined, or its file path is not absolute", tr.name)
 			continue
 		case kind == fileTrack:
-			tr.weight, _ = strconv.Atoi(cmp.Or(f.weight.text, "1"))
-			tr.weightAt, tr.reverse = f.weight.at, f.reverse
+			tr.weight, _ = strconv.Atoi(cmp.Or(file.weight.text, "1"))
+			tr.weightAt, tr.reverse = file.weight.at, file.reverse
 		}
 		if args := line.args(); len(args) > 0 {
 			if args[0] == "weight" {
@@ -121,7 +121,7 @@ func (i *instance) trackOwnLinks(report *importer.Report) {
 	}
 }
 
-// needs reports whether the instance gives up its addresses when a device loses its link. "" means one that the kernel chooses.
+// needs reports whether the instance gives up its addresses when device loses its link. device is "" if the file names none.
 func (i *instance) needs(device string) bool {
 	if device == "" {
 		return i.untracked == setting{}
@@ -141,11 +141,11 @@ func (t *translator) trackFile(s *statement) {
 	f := trackFile{at: s.at}
 	t.each(s.block, keywords{
 		"file": store(&f.path),
-		"weight": keep(func(t *translator, s *statement) {
+		"weight": understood(func(t *translator, s *statement) {
 			_, f.reverse = t.weight(s, s.args())
 			f.weight = s.setting()
 		}),
-		"init_file": keep(func(t *translator, s *statement) {
+		"init_file": understood(func(t *translator, s *statement) {
 			f.content = setting{s.at, "0"}
 			for _, w := range s.args() {
 				switch {

@@ -15,7 +15,7 @@ type statement struct {
 	at    importer.Place
 	words []word
 	block []*statement
-	open  bool // its block has begun
+	open  bool // a { followed the statement; the block may still be empty
 }
 
 func (s *statement) keyword() string { return s.words[0].text }
@@ -56,7 +56,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 		errs = append(errs, fmt.Errorf("%s: %s", at, msg))
 	}
 	for _, l := range lines {
-		var s *statement // what this line has begun
+		var s *statement // the statement that the next word belongs to; nil if that word begins a new one
 		for _, w := range words(l.text) {
 			if strings.ContainsFunc(w.text, isControl) {
 				report.Changed(l.at, "a line break or control character was replaced by a space, because crm configure and the CIB do not allow such characters")
@@ -70,7 +70,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 			top := open[len(open)-1]
 			switch {
 			case w.text == "{" && !w.quoted:
-				if s == nil && len(top.block) > 0 { // on a line of its own
+				if s == nil && len(top.block) > 0 { // a { on a line of its own belongs to the previous statement
 					s = top.block[len(top.block)-1]
 				}
 				if s == nil || s.open || len(open) > maxDepth {
@@ -171,9 +171,9 @@ func splitBraces(w word) []word {
 // escapes has the escape sequences of one letter.
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'E': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
-// unescaped resolves \n and the like, \101, \x41 and \cA, and drops any other backslash. With pattern, it resolves only
+// unescaped resolves \n and the like, \101, \x41 and \cA, and drops any other backslash. With isRegexp, it resolves only
 // \\ and escaped quotes.
-func unescaped(s string, pattern bool) string {
+func unescaped(s string, isRegexp bool) string {
 	if strings.IndexByte(s, '\\') < 0 {
 		return s
 	}
@@ -186,14 +186,15 @@ func unescaped(s string, pattern bool) string {
 		i++
 		c := s[i]
 		control, known := escapes[c]
-		switch digits, n := number(s[i:]); {
-		case pattern && c != '\\' && c != '"' && c != '\'':
+		value, n := number(s[i:])
+		switch {
+		case isRegexp && c != '\\' && c != '"' && c != '\'':
 			b.WriteByte('\\')
 			b.WriteByte(c)
 		case known:
 			b.WriteByte(control)
 		case n > 0:
-			b.WriteByte(digits)
+			b.WriteByte(value)
 			i += n - 1
 		case c == 'c' && i+1 < len(s):
 			i++
@@ -207,12 +208,12 @@ func unescaped(s string, pattern bool) string {
 
 // number reads up to three octal digits, or x and hexadecimal digits. n is the number of bytes that it has used.
 func number(s string) (value byte, n int) {
-	base, most := 8, 3
+	base, limit := 8, 3
 	if s[0] == 'x' {
-		n, base, most = 1, 16, len(s)
+		n, base, limit = 1, 16, len(s)
 	}
 	first := n
-	for ; n < len(s) && n < most; n++ {
+	for ; n < len(s) && n < limit; n++ {
 		d := strings.IndexByte("0123456789abcdef", s[n]|0x20)
 		if d < 0 || d >= base {
 			break

@@ -36,19 +36,20 @@ const (
 // virtual collects the settings of a virtual_server block.
 type virtual struct {
 	inheritable
-	at         importer.Place
-	protocol   setting
-	scheduler  setting
-	options    importer.Statement // of the director's virtual line
-	flags      []setting
-	family     setting // ip_family
-	quorum     setting
-	hysteresis setting
-	sorry      *statement
-	sorryOpt   importer.Statement
-	reals      []*real
+	at          importer.Place
+	protocol    setting
+	scheduler   setting
+	options     importer.Statement // further options for the director's "virtual" statement
+	flags       []setting
+	family      setting // ip_family
+	quorum      setting
+	hysteresis  setting
+	sorry       *statement // the sorry_server line
+	sorryMethod importer.Statement
+	reals       []*real
 }
 
+// real collects the settings of a real_server block.
 type real struct {
 	inheritable
 	at      importer.Place
@@ -70,7 +71,7 @@ func (t *translator) virtual(s *statement) {
 	keys := t.keys(s, v)
 	t.entries += len(keys) * (1 + len(v.reals))
 	if t.entries > maxEntries {
-		t.lost(s, "the import handles at most %d services and real servers per machine. A service with several virtual addresses is counted once per address, and so are its servers. To cover many addresses with one service, use a firewall mark", maxEntries)
+		t.unsupported(s, "the import handles at most %d services and real servers per machine. A service with several virtual addresses is counted once per address, and so are its servers. To cover many addresses with one service, use a firewall mark", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -80,7 +81,8 @@ func (t *translator) virtual(s *statement) {
 
 // guessProtocol sets a missing protocol from the checkers. The default was TCP in old keepalived, but is UDP in 2.2.
 func (t *translator) guessProtocol(v *virtual) {
-	switch v.protocol.text = strings.ToLower(v.protocol.text); v.protocol.text {
+	v.protocol.text = strings.ToLower(v.protocol.text)
+	switch v.protocol.text {
 	case "tcp", "udp", "sctp":
 		return
 	}
@@ -101,7 +103,7 @@ func (t *translator) guessProtocol(v *virtual) {
 
 // key identifies a virtual service for the director, such as "tcp 192.0.2.1:80" or "fwmark 1".
 type key struct {
-	at   importer.Place // of the group's line
+	at   importer.Place // the line with the address or mark
 	text string
 	addr netip.Addr
 	port string
@@ -114,7 +116,7 @@ func (t *translator) keys(s *statement, v *virtual) []key {
 	case len(args) >= 2 && args[0] == "group":
 		lines, ok := t.addresses[args[1]]
 		if !ok {
-			t.lost(s, "there is no virtual_server_group %q", args[1])
+			t.unsupported(s, "there is no virtual_server_group %q", args[1])
 		}
 		var keys []key
 		for _, l := range lines {
@@ -127,12 +129,12 @@ func (t *translator) keys(s *statement, v *virtual) []key {
 	case len(args) >= 2 && args[0] == "fwmark":
 		return t.mark(s, args[1:], v)
 	case len(args) == 0:
-		t.lost(s, "the virtual server has no address")
+		t.unsupported(s, "the virtual server has no address")
 		return nil
 	}
 	addr, err := netip.ParseAddr(args[0])
 	if err != nil {
-		t.lost(s, "%q is not an address", args[0])
+		t.unsupported(s, "%q is not an address", args[0])
 		return nil
 	}
 	return []key{v.key(s.at, addr.Unmap(), s.arg(1))}
@@ -146,15 +148,15 @@ func (v *virtual) key(at importer.Place, addr netip.Addr, port string) key {
 // mark returns the key of a firewall-mark service. Unless specified, its address family is that of its servers.
 func (t *translator) mark(s *statement, words []string, v *virtual) []key {
 	if n, err := strconv.ParseUint(words[0], 0, 32); err != nil || n == 0 {
-		t.lost(s, "%q is not a firewall mark", words[0])
+		t.unsupported(s, "%q is not a firewall mark", words[0])
 		return nil
 	}
 	text := "fwmark " + words[0]
-	six := len(v.reals) > 0 && !slices.ContainsFunc(v.reals, func(r *real) bool { return r.addr.Is4() })
+	isIPv6 := len(v.reals) > 0 && !slices.ContainsFunc(v.reals, func(r *real) bool { return r.addr.Is4() })
 	if family := cmp.Or(strings.Join(words[1:], ""), v.family.text); family != "" {
-		six = family == "inet6"
+		isIPv6 = family == "inet6"
 	}
-	if six {
+	if isIPv6 {
 		text += " family=ipv6"
 	}
 	return []key{{at: s.at, text: text}}
@@ -170,7 +172,7 @@ func (t *translator) groupLine(s *statement, v *virtual) []key {
 	}
 	first, last, err := addressRange(s.keyword())
 	if err != nil {
-		t.lost(s, "%v", err)
+		t.unsupported(s, "%v", err)
 		return nil
 	}
 	var keys []key
@@ -180,7 +182,7 @@ func (t *translator) groupLine(s *statement, v *virtual) []key {
 			return keys
 		}
 	}
-	t.lost(s, "the range has more than %d addresses: use a firewall mark to cover them with one service", maxRange)
+	t.unsupported(s, "the range has more than %d addresses: use a firewall mark to cover them with one service", maxRange)
 	return nil
 }
 
@@ -201,7 +203,7 @@ func addressRange(s string) (first, last netip.Addr, err error) {
 	if !isRange {
 		return first, first, nil
 	}
-	if last, err = netip.ParseAddr(to); err != nil { // only the end of the address
+	if last, err = netip.ParseAddr(to); err != nil { // "10.0.0.1-9" gives only the last part of the address
 		cut := strings.LastIndexAny(from, ".:") + 1
 		if last, err = netip.ParseAddr(from[:cut] + to); err != nil {
 			return first, last, fmt.Errorf("%q does not end with an address", s)
@@ -217,21 +219,21 @@ func addressRange(s string) (first, last netip.Addr, err error) {
 func virtualKeywords(v *virtual) keywords {
 	k := inherited(&v.inheritable)
 	option := func(name string) handler {
-		return keep(func(_ *translator, s *statement) {
+		return understood(func(_ *translator, s *statement) {
 			v.options = v.options.With(importer.Word{At: s.at, Text: importer.Option(name, s.rest())})
 		})
 	}
 	for _, name := range []string{"flag-1", "flag-2", "flag-3", "sh-port", "sh-fallback", "mh-port", "mh-fallback"} {
-		k[name] = keep(func(_ *translator, s *statement) { v.flags = append(v.flags, setting{s.at, name}) })
+		k[name] = understood(func(_ *translator, s *statement) { v.flags = append(v.flags, setting{s.at, name}) })
 	}
 	k.alias(store(&v.scheduler), "lvs_sched", "lb_algo")
 	k["protocol"] = store(&v.protocol)
-	k["persistence_timeout"] = keep(func(_ *translator, s *statement) {
+	k["persistence_timeout"] = understood(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: importer.Option("persistent", cmp.Or(s.arg(0), defaultPersistence))})
 	})
 	k["persistence_granularity"] = option("netmask")
 	k["persistence_engine"] = option("engine")
-	k["ops"] = keep(func(_ *translator, s *statement) {
+	k["ops"] = understood(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "ops=yes"})
 	})
 	k["hashed"] = noteNeedless("the kernel always hashes services")
@@ -241,25 +243,25 @@ func virtualKeywords(v *virtual) keywords {
 	k["hysteresis"] = store(&v.hysteresis)
 	k["quorum_up"] = hook(&v.options, "quorum-up")
 	k["quorum_down"] = hook(&v.options, "quorum-down")
-	k["omega"] = keep(func(_ *translator, s *statement) {
+	k["omega"] = understood(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "omega=yes"})
 	})
 	k["ha_suspend"] = noteNeedless("the director and its health checks run only on the node that has the address")
-	k["sorry_server"] = keep(func(_ *translator, s *statement) { v.sorry = s })
+	k["sorry_server"] = understood(func(_ *translator, s *statement) { v.sorry = s })
 	k["sorry_server_inhibit"] = noteNeedless("Systole does not keep an idle sorry server at weight 0: the sorry server is in the IPVS table only while it is needed")
-	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
+	k["sorry_server_lvs_method"] = understood(func(t *translator, s *statement) { v.sorryMethod = t.method(s.args(), s) })
 	k["smtp_alert"] = serverAlerts(&v.options)
 	k["snmp_name"] = noteNeedless("keepalived uses this name only for SNMP; Systole's metrics identify services by address")
-	k["laddr_group_name"] = keep(func(t *translator, s *statement) { t.localAddresses(s, v) })
-	k["syn_proxy"] = noteLost("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
+	k["laddr_group_name"] = understood(func(t *translator, s *statement) { t.localAddresses(s, v) })
+	k["syn_proxy"] = noteUnsupported("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
 	k["real_server"] = func(t *translator, s *statement) { t.real(s, v) }
 	return k
 }
 
 // inherited returns the keywords that fill [inheritable].
 func inherited(to *inheritable) keywords {
-	truth := func(at *setting) handler { return keep(func(t *translator, s *statement) { *at = s.yesNo(t) }) }
-	method := keep(func(t *translator, s *statement) { to.method = t.method(s.args(), s) })
+	truth := func(at *setting) handler { return understood(func(t *translator, s *statement) { *at = s.yesNo(t) }) }
+	method := understood(func(t *translator, s *statement) { to.method = t.method(s.args(), s) })
 	return keywords{
 		"alpha": truth(&to.alpha), "inhibit_on_failure": truth(&to.inhibit),
 		"retry": store(&to.retry), "nb_get_retry": store(&to.retry), // an old name
@@ -276,12 +278,12 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 		out = append(out, importer.Word{At: s.at, Text: importer.Option(name, value)})
 	}
 	if len(words) == 0 {
-		t.lost(s, "no forwarding method is specified")
+		t.unsupported(s, "no forwarding method is specified")
 		return nil
 	}
 	forward, ok := map[string]string{"NAT": "masq", "DR": "dr", "TUN": "tun", "FNAT": "fullnat", "FULLNAT": "fullnat"}[strings.ToUpper(words[0])]
 	if !ok {
-		t.lost(s, "the forwarding method must be NAT, DR, TUN or FNAT, not %q", words[0])
+		t.unsupported(s, "the forwarding method must be NAT, DR, TUN or FNAT, not %q", words[0])
 		return nil
 	}
 	add("forward", forward)
@@ -304,10 +306,10 @@ func (t *translator) real(s *statement, v *virtual) {
 	t.markRead(s)
 	addr, err := netip.ParseAddr(s.arg(0))
 	if err != nil {
-		t.lost(s, "%q is not an address", s.arg(0))
+		t.unsupported(s, "%q is not an address", s.arg(0))
 		return
 	}
-	r := &real{at: s.at, addr: addr.Unmap(), port: strings.TrimLeft(s.arg(1), "0")} // 0 is the service's
+	r := &real{at: s.at, addr: addr.Unmap(), port: strings.TrimLeft(s.arg(1), "0")} // port 0 means the service's port
 	t.each(s.block, realKeywords(r))
 	v.reals = append(v.reals, r)
 }
@@ -315,7 +317,7 @@ func (t *translator) real(s *statement, v *virtual) {
 func realKeywords(r *real) keywords {
 	k := inherited(&r.inheritable)
 	option := func(name string) handler {
-		return keep(func(_ *translator, s *statement) { r.options = r.options.With(s.setting().option(name)) })
+		return understood(func(_ *translator, s *statement) { r.options = r.options.With(s.setting().option(name)) })
 	}
 	k["uthreshold"] = option("upper")
 	k["lthreshold"] = option("lower")
@@ -355,7 +357,7 @@ func (t *translator) service(v *virtual, k key) []importer.Statement {
 	head = append(head, t.schedulerFlags(v)...)
 	head = append(head, v.options...)
 	head = append(head, t.quorum(v)...)
-	// keepalived takes the last server out too when its check fails.
+	// keepalived removes even the last real server when its check fails, so the director's panic mode is switched off.
 	lines := []importer.Statement{append(head, importer.Word{At: v.at, Text: "panic=off"})}
 	for _, r := range v.reals {
 		lines = append(lines, t.realLines(v, *r, k)...)
@@ -374,8 +376,8 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 	var flags []string
 	for _, f := range v.flags {
 		name := f.text
-		if of, what, _ := strings.Cut(name, "-"); of == "sh" || of == "mh" {
-			name = v.scheduler.text + "-" + what
+		if prefix, suffix, _ := strings.Cut(name, "-"); prefix == "sh" || prefix == "mh" {
+			name = v.scheduler.text + "-" + suffix
 			if v.scheduler.text != "sh" && v.scheduler.text != "mh" {
 				t.report.Changed(f.at, "the scheduler %s has no such flag", v.scheduler.text)
 				continue
@@ -397,14 +399,14 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 
 // quorum returns the options quorum and hysteresis. As in keepalived, hysteresis < quorum <= the sum of all weights.
 func (t *translator) quorum(v *virtual) (out importer.Statement) {
-	number := func(s setting, fallback int) int {
+	number := func(s setting, minimum int) int {
 		if s.text == "" {
-			return fallback
+			return minimum
 		}
 		n, err := strconv.Atoi(s.text)
-		if err != nil || n < fallback {
-			t.report.Unsupported(s.at, "%q is not valid (expected a number, %d or higher); %d is used instead", s.text, fallback, fallback)
-			return fallback
+		if err != nil || n < minimum {
+			t.report.Unsupported(s.at, "%q is not valid (expected a number, %d or higher); %d is used instead", s.text, minimum, minimum)
+			return minimum
 		}
 		return n
 	}
@@ -436,45 +438,45 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 	addr, err := netip.ParseAddr(v.sorry.arg(0))
 	if err != nil {
-		t.lost(v.sorry, "%q is not an address", v.sorry.arg(0))
+		t.unsupported(v.sorry, "%q is not an address", v.sorry.arg(0))
 		return nil
 	}
 	port := cmp.Or(v.sorry.arg(1), k.port, "0")
 	method := v.method
-	if v.sorryOpt != nil {
-		method = v.sorryOpt
+	if v.sorryMethod != nil {
+		method = v.sorryMethod
 	}
-	if own := cmp.Or(k.port, "0"); !changesPort(method) && port != own {
-		t.report.Changed(v.sorry.at, "only NAT can forward to a different port, so the sorry server uses the service's port, %s", own)
-		port = own
+	if servicePort := cmp.Or(k.port, "0"); !changesPort(method) && port != servicePort {
+		t.report.Changed(v.sorry.at, "only NAT can forward to a different port, so the sorry server uses the service's port, %s", servicePort)
+		port = servicePort
 	}
-	return append(importer.Statement{{At: v.sorry.at, Text: "sorry"}, {At: v.sorry.at, Text: hostPort(addr.Unmap(), port)}}, v.sorryOpt...)
+	return append(importer.Statement{{At: v.sorry.at, Text: "sorry"}, {At: v.sorry.at, Text: hostPort(addr.Unmap(), port)}}, v.sorryMethod...)
 }
 
 // realLines returns the statements for a real server and its checks, in the service k.
 func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
-	own := r.method
+	ownMethod := r.method
 	r.inherit(v.inheritable)
 	port := cmp.Or(r.port, k.port, "0")
-	checked := port
+	configuredPort := port
 	if !changesPort(r.method) && port != cmp.Or(k.port, "0") {
 		port = cmp.Or(k.port, "0")
 		if port != "0" {
-			t.report.Changed(r.at, "only NAT can forward to a different port, so connections go to the service's port, %s; health checks go to port %s", port, checked)
+			t.report.Changed(r.at, "only NAT can forward to a different port, so connections go to the service's port, %s; health checks go to port %s", port, configuredPort)
 		}
 	}
 	weight := r.weight.option("weight")
 	weight.Silent = r.weight.text == "1"
-	words := append(importer.Statement{{At: r.at, Text: "real"}, {At: r.at, Text: hostPort(r.addr, port)}, weight}, own...)
+	words := append(importer.Statement{{At: r.at, Text: "real"}, {At: r.at, Text: hostPort(r.addr, port)}, weight}, ownMethod...)
 	words = append(words, r.options...)
 	words = append(words, importer.Word{At: r.inhibit.at, Text: "on-failure=inhibit", Silent: r.inhibit.text != "yes"})
 	lines := []importer.Statement{words}
-	ask := ""
-	if checked != port {
-		ask = checked
+	checkPort := "" // set only if the checks go to another port than the connections
+	if configuredPort != port {
+		checkPort = configuredPort
 	}
 	for _, c := range r.checks {
-		lines = append(lines, t.checkLines(c, r.inheritable, ask)...)
+		lines = append(lines, t.checkLines(c, r.inheritable, checkPort)...)
 	}
 	if len(lines) == 1 {
 		return append(lines, importer.Statement{{At: r.at, Text: "check"}, {At: r.at, Text: "none"}})

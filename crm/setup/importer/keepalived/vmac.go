@@ -11,7 +11,8 @@ import (
 // This file handles the virtual devices that keepalived creates for use_vmac and use_ipvlan. They will no longer exist,
 // so the result must never name one: the instance's interface takes its place.
 
-// bases maps the name of each virtual device to its underlying interface.
+// bases maps the name of each virtual device to its underlying interface. If the file gives no name, keepalived makes one from
+// the router ID: vrrp.51, or vrrp1.51 if that is taken.
 func (s *site) bases() map[string]string {
 	prefix := "vrrp"
 	if line := section(s.statements).blocks("global_defs").last("vmac_prefix"); line != nil {

@@ -15,20 +15,20 @@ type instance struct {
 	at        importer.Place
 	name      string
 	site      *site  // the file that it is in
-	node      string // whose file that is
+	node      string // the node that the file is from; "" if unknown
 	routerID  int
 	priority  setting
 	score     int // the priority as a number
 	device    setting
 	addresses []address
-	ips       map[netip.Addr]bool // of addresses
+	ips       map[netip.Addr]bool // the set of the IPs in addresses
 	routes    []route
 	state     setting
 	noPreempt setting // nopreempt; zero if it is off
 	delay     setting // preempt_delay
 	untracked setting // dont_track_primary
 	tracks    []track
-	calls     []call
+	calls     []call  // the notify scripts
 	vmac      setting // use_vmac or use_ipvlan, with its first word
 	syncOn    setting // lvs_sync_daemon_interface
 }
@@ -56,12 +56,12 @@ func (t *translator) instance(s *statement) {
 	t.markRead(s)
 	i := &instance{at: s.at, name: s.arg(0), site: t.site, node: t.site.node, score: defaultPriority, ips: map[netip.Addr]bool{}}
 	if i.name == "" {
-		t.lost(s, "the instance has no name")
+		t.unsupported(s, "the instance has no name")
 		return
 	}
 	t.each(s.block, instanceKeywords(i))
 	if i.noPreempt != (setting{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent this failback, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
+		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent this failback, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), stickyScore)
 		i.noPreempt = setting{}
 	}
 	if i.delay != (setting{}) && strings.EqualFold(i.state.text, "MASTER") {
@@ -91,32 +91,33 @@ func instanceKeywords(i *instance) keywords {
 	k := keywords{
 		"state":     store(&i.state),
 		"interface": store(&i.device),
-		"priority": keep(func(t *translator, s *statement) {
+		"priority": understood(func(t *translator, s *statement) {
 			n, err := strconv.Atoi(s.arg(0))
 			if err != nil || n < minPriority || n > maxPriority {
-				t.lost(s, "the priority must be a number from %d to %d", minPriority, maxPriority)
+				t.unsupported(s, "the priority must be a number from %d to %d", minPriority, maxPriority)
 				return
 			}
 			i.priority, i.score = s.setting(), n
 		}),
 		"nopreempt": flag(&i.noPreempt),
-		"preempt": keep(func(t *translator, s *statement) {
-			if i.noPreempt = (setting{s.at, "yes"}); t.on(s) {
+		"preempt": understood(func(t *translator, s *statement) {
+			i.noPreempt = setting{s.at, "yes"}
+			if t.on(s) {
 				i.noPreempt = setting{}
 			}
 		}),
 		"virtual_ipaddress":          func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_ipaddress_excluded": func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
-		"virtual_rules":              noteLost("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
+		"virtual_rules":              noteUnsupported("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
 		"virtual_router_id": func(t *translator, s *statement) {
 			t.needless(s, noVRRP)
 			i.routerID, _ = strconv.Atoi(s.arg(0))
 		},
-		"preempt_delay": keep(func(t *translator, s *statement) {
+		"preempt_delay": understood(func(t *translator, s *statement) {
 			switch d, err := strconv.ParseFloat(s.arg(0), 64); {
 			case err != nil || !(d >= 0 && d <= maxDelay):
-				t.lost(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
+				t.unsupported(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
 			case d == 0:
 				t.report.Needless(s.at, "a delay of 0 is already the default")
 				i.delay = setting{}
@@ -124,7 +125,7 @@ func instanceKeywords(i *instance) keywords {
 				i.delay = s.setting()
 			}
 		}),
-		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = setting{s.at, "yes"} }),
+		"dont_track_primary": understood(func(_ *translator, s *statement) { i.untracked = setting{s.at, "yes"} }),
 		"advert_int":         noteChanged("this interval is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)"),
 		"unicast_peer":       noteNeedless("nodes learn each other's addresses when they join the cluster"),
 		"authentication": func(t *translator, s *statement) {
@@ -143,7 +144,7 @@ func instanceKeywords(i *instance) keywords {
 		i.vmac = setting{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
 	k.alias(store(&i.syncOn), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
-	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
+	k.alias(understood(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 	k["notify_deleted"] = noteNeedless(noEventNote)
 	k["notify_master_rx_lower_pri"] = noteChanged("this script is never run; instead, the remaining master runs " +
 		"notify_master and notify again after a split")
@@ -153,7 +154,7 @@ func instanceKeywords(i *instance) keywords {
 	k.alias(noteNeedless(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
 	k.alias(noteNeedless("does not apply to Systole"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
 	k["accept"] = noteNeedless("with Systole, the active node always accepts packets for its virtual addresses")
-	k["no_accept"] = noteLost(acceptNote)
+	k["no_accept"] = noteUnsupported(acceptNote)
 	k["strict_mode"] = strictMode
 	k.alias(noteNeedless("Systole adds each virtual address as specified, whether or not its subnet has a primary address"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
@@ -166,7 +167,7 @@ func (t *translator) addressBlock(s *statement, i *instance) {
 		t.markRead(line)
 		a, err := t.address(line)
 		if err != "" {
-			t.lost(line, "%s", err)
+			t.unsupported(line, "%s", err)
 			continue
 		}
 		i.addresses, i.ips[a.ip] = append(i.addresses, a), true
@@ -236,7 +237,7 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			t.report.Unsupported(s.at, "the address option %q is unknown and is left out", words[i])
 			continue
 		}
-		i++
+		i++ // skip the option's value; options without one continue above
 	}
 	return a, ""
 }

@@ -17,7 +17,7 @@ import (
 // the node attribute chk to 1 or 0. Location rules then ban the group from a node with 0, or add the track's weight to
 // its score. A node whose attribute is not defined yet must never count as healthy.
 
-// tracked is a track with the nodes whose files have it.
+// tracked is a tracked script, file or interface, with the nodes whose files track it.
 type tracked struct {
 	track
 	nodes []string
@@ -42,15 +42,15 @@ func (p *plan) tracksOf(u *unit) []tracked {
 	for _, m := range u.members {
 		for _, i := range m.instances {
 			for _, t := range i.tracks {
-				inAllFiles := p.covers(m, u) && !slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })
+				inAllFiles := p.onAllMachines(m, u) && !slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })
 				switch implicit := t.at == (importer.Place{}); {
 				case implicit && p.nodes == nil && !inAllFiles:
-					continue // the device's node is not known; the address still monitors its own link
-				case t.weight == 0:
-				case u.grouped(i.node) && t.kind == fileTrack:
+					continue // only some nodes have this device, and it is unknown which; the address still checks its own link
+				case t.weight == 0: // keepalived never ignores a track without a weight
+				case u.ignoresWeights(i.node) && t.kind == fileTrack:
 					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import; as a result, the group fails over whenever the tracked file contains a non-zero value")
 					t.weight = 0
-				case u.grouped(i.node):
+				case u.ignoresWeights(i.node):
 					p.report.Needless(t.at, "in a sync group, keepalived ignores a tracked item that has a weight, and so does the import; remove the weight if a failure of this item should move the group")
 					continue
 				case i.score == maxPriority:
@@ -85,16 +85,17 @@ func (h health) sets(keyword, name, unknown, fault string) []string {
 	return slices.Concat(when(h.unknown, keyword+" 2:", name, unknown), when(h.fault, keyword+" 1:", name, fault))
 }
 
-// when returns rules that set a parameter under any of the conditions. head has a score, so that they beat plain values.
+// when returns rules that set a parameter under any of the conditions. head begins each clause, such as "params 1:". Its score
+// makes the rule take precedence over a plain value.
 func when(conditions []condition, head, name, value string) (words []string) {
-	for _, c := range joined(conditions) {
+	for _, c := range joinWithOr(conditions) {
 		words = slices.Concat(words, []string{importer.Break, head + " rule"}, c, []string{importer.Set(name, value)})
 	}
 	return words
 }
 
-// joined combines conditions with "or", except for those that have an "and", because a rule cannot mix the two.
-func joined(conditions []condition) (out []condition) {
+// joinWithOr combines conditions with "or", except for those that have an "and", because a rule cannot mix the two.
+func joinWithOr(conditions []condition) (out []condition) {
 	var either condition
 	for _, c := range conditions {
 		switch {
@@ -125,7 +126,7 @@ func (p *plan) on(u *unit, nodes []string, c ...string) (out []condition) {
 
 // locate gives a resource a score on the nodes for which any of the conditions holds.
 func locate(c *importer.Config, id, rsc, score string, conditions []condition) {
-	for _, cond := range joined(conditions) {
+	for _, cond := range joinWithOr(conditions) {
 		c.Define(importer.Object{Kind: "location", ID: id, Words: append([]string{rsc, "rule", score + ":"}, cond...)})
 	}
 }
@@ -134,34 +135,36 @@ func locate(c *importer.Config, id, rsc, score string, conditions []condition) {
 func (p *plan) defineTracking(c *importer.Config, u *unit, group string, t tracked, factor int, preempt preemption) (h health) {
 	source := p.watcherFor(t, factor)
 	attribute := p.watch(c, source, t.nodes)
-	is := func(words ...string) []condition { return p.on(u, t.nodes, append([]string{attribute}, words...)...) }
-	// Where counts holds, score is added to the node's score. It is a number, or the name of the attribute.
-	var counts []condition
+	attributeIs := func(words ...string) []condition { return p.on(u, t.nodes, append([]string{attribute}, words...)...) }
+	// Where weightApplies holds, score is added to the group's score. score is a number, or the name of an attribute.
+	var weightApplies []condition
 	score := strconv.Itoa(t.signed(factor * t.weight))
 	switch {
 	case t.kind == fileTrack && t.weight != 0:
-		h.fault, counts, score = is("number:lt", strconv.Itoa(-maxFileWeight*factor)), p.on(u, t.nodes, "defined", attribute), attribute
+		h.fault = attributeIs("number:lt", strconv.Itoa(-maxFileWeight*factor))
+		weightApplies = p.on(u, t.nodes, "defined", attribute)
+		score = attribute
 	case t.weight > 0:
-		counts = is("eq", "1")
+		weightApplies = attributeIs("eq", "1")
 	case t.weight < 0:
-		counts = is("eq", "0")
-	case t.reverse == (t.kind == fileTrack):
-		h.fault = is("eq", "0")
-	default: // a file that is not 0, or the success of what should fail
-		h.fault = is("ne", "0")
+		weightApplies = attributeIs("eq", "0")
+	case t.reverse == (t.kind == fileTrack): // no weight: a plain script or link, or a reversed file
+		h.fault = attributeIs("eq", "0")
+	default: // no weight: a plain file, or a reversed script or link
+		h.fault = attributeIs("ne", "0")
 	}
 	h.unknown = p.on(u, t.nodes, "not_defined", attribute)
-	if counts != nil && preempt.delayed() {
-		late := watcher{name: u.name + "-" + source.name, agent: "track", params: source.params}
+	if weightApplies != nil && preempt.delayed() {
+		delayed := watcher{name: u.name + "-" + source.name, agent: "track", params: source.params}
 		if t.kind != fileTrack {
-			late.params = slices.Concat([]string{"value=0"}, when(counts, "params 1:", "value", score))
+			delayed.params = slices.Concat([]string{"value=0"}, when(weightApplies, "params 1:", "value", score))
 		}
-		score = p.defineDelayed(c, u, late, t.nodes, preempt, h)
-		counts = p.on(u, t.nodes, "defined", score)
+		score = p.defineDelayed(c, u, delayed, t.nodes, preempt, h)
+		weightApplies = p.on(u, t.nodes, "defined", score)
 		h.unknown = append(h.unknown, p.on(u, t.nodes, "not_defined", score)...)
 	}
 	locate(c, group+"-by-"+attribute, group, "-inf", slices.Concat(h.fault, h.unknown))
-	locate(c, group+"-weight-"+attribute, group, score, counts)
+	locate(c, group+"-weight-"+attribute, group, score, weightApplies)
 	return h
 }
 
@@ -181,6 +184,7 @@ func (p *plan) watch(c *importer.Config, w watcher, nodes []string) (attribute s
 
 func (w *watcher) attribute() string { return importer.SanitizeID(w.name) }
 
+// watcher returns an existing watcher that equals w, or defines w. If the name is taken, it appends -2, -3 and so on.
 func (p *plan) watcher(c *importer.Config, w watcher, nodes []string) *watcher {
 	for wanted, n := w.name, 2; ; n++ {
 		i := slices.IndexFunc(p.watchers, func(o *watcher) bool { return o.attribute() == w.attribute() })
@@ -194,7 +198,8 @@ func (p *plan) watcher(c *importer.Config, w watcher, nodes []string) *watcher {
 		w.name = fmt.Sprintf("%s-%d", wanted, n)
 	}
 	id := c.Define(w.primitive("watch-" + w.name))
-	w.nodes, w.clone = slices.Clone(nodes), c.Define(importer.Object{Kind: "clone", ID: id + "-everywhere", Words: []string{id, "meta", retry}})
+	w.nodes = slices.Clone(nodes)
+	w.clone = c.Define(importer.Object{Kind: "clone", ID: id + "-everywhere", Words: []string{id, "meta", retry}})
 	p.watchers = append(p.watchers, &w)
 	return &w
 }
@@ -203,12 +208,12 @@ func (w watcher) primitive(id string) importer.Object {
 	if w.monitor == nil {
 		w.monitor = []string{"interval=5s", "timeout=20s"}
 	}
-	params := tidy(append([]string{importer.Set("attribute", w.attribute())}, w.params...))
+	params := mergeParams(append([]string{importer.Set("attribute", w.attribute())}, w.params...))
 	return importer.Object{Kind: "primitive", ID: id, Words: slices.Concat([]string{"ocf:systole:" + w.agent}, params, []string{importer.Break, "op monitor"}, w.monitor)}
 }
 
-// tidy merges all "params" clauses without a rule into one, which comes first. Leading words count as such a clause.
-func tidy(words []string) []string {
+// mergeParams merges all "params" clauses without a rule into one, which comes first. Leading words count as such a clause.
+func mergeParams(words []string) []string {
 	var plain, ruled []string
 	to := &plain
 	for _, w := range words {

@@ -17,12 +17,12 @@ import (
 
 // target is the real server that a check is for, with its virtual service.
 type target struct {
-	at       importer.Place // of the server's line
-	vip      string
-	vport    uint16
-	protocol string
-	real     netip.AddrPort
-	pair     []string // the request and receive of the server's own line, which override the service's
+	at             importer.Place // of the server's line
+	vip            string
+	vport          uint16
+	protocol       string
+	real           netip.AddrPort
+	requestReceive []string // the request and receive of the server's own line, which override the service's
 }
 
 // services has ldirectord's default for service=, by the port of the virtual service.
@@ -31,78 +31,77 @@ var services = map[uint16]string{
 	993: "imaps", 995: "pops", 1521: "oracle", 1812: "radius", 3128: "http_proxy", 3306: "mysql", 5432: "pgsql", 5060: "sip",
 }
 
-// newCheck begins the statement for a kind of check.
 func newCheck(at importer.Place, kind string) importer.Statement {
 	return importer.Statement{{At: at, Text: kind}}
 }
 
 // check returns a server's check statement. off is true if the server must never be used (checktype=off).
-func (t *translator) check(v *section, q target) (line importer.Statement, off bool) {
-	none := importer.Statement{{At: q.at, Text: "check"}, {At: q.at, Text: "none"}}
+func (t *translator) check(v *section, server target) (line importer.Statement, off bool) {
+	none := importer.Statement{{At: server.at, Text: "check"}, {At: server.at, Text: "none"}}
 	kind := t.get(v, "checktype", "negotiate")
 	none = append(none, kind.silent())
-	timeout := "checktimeout"
-	n, notNumber := strconv.Atoi(kind.value)
+	timeoutKey := "checktimeout"
+	n, numberErr := strconv.Atoi(kind.value)
 	var check importer.Statement
 	switch {
 	case kind.value == "on":
 		return none, false
 	case kind.value == "off":
-		t.report.Changed(q.at, "with checktype=off, ldirectord never used this server; it is imported with weight 0 and no health check. To use the server, raise its weight")
+		t.report.Changed(server.at, "with checktype=off, ldirectord never used this server; it is imported with weight 0 and no health check. To use the server, raise its weight")
 		return none, true
 	case kind.value == "connect":
-		check = t.connect(v, q)
+		check = t.connect(v, server)
 	case kind.value == "ping":
-		check = newCheck(q.at, "ping")
+		check = newCheck(server.at, "ping")
 	case kind.value == "external" || kind.value == "external-perl":
 		if kind.value == "external-perl" {
 			t.report.Changed(kind.at, "the Perl script is run as a separate program for each check")
 		}
-		check = t.program(v, q)
-	case kind.value == "negotiate" || notNumber == nil && n > 0:
+		check = t.program(v, server)
+	case kind.value == "negotiate" || numberErr == nil && n > 0:
 		if kind.value != "negotiate" {
 			t.report.Changed(kind.at, "because checktype is a number, ldirectord ran several connect checks between negotiate checks; Systole runs the negotiate check every time")
 		}
-		timeout = "negotiatetimeout"
-		check = t.negotiate(v, q)
+		timeoutKey = "negotiatetimeout"
+		check = t.negotiate(v, server)
 	default:
 		t.report.Unsupported(kind.at, "%q is not a valid checktype, so checktype=connect is used instead", kind.value)
-		check = t.connect(v, q)
+		check = t.connect(v, server)
 	}
 	if check == nil {
 		return none, false
 	}
-	check = append(append(check, kind.silent()), t.timing(v, timeout, check[0].Text)...)
+	check = append(append(check, kind.silent()), t.timing(v, timeoutKey, check[0].Text)...)
 	if port := t.get(v, "checkport", ""); port.value != "" && check[0].Text != "ping" && check[0].Text != "script" {
 		check = check.With(port.option("port"))
 	}
 	if line, ok := t.report.Check(check); ok {
 		return line, false
 	}
-	t.report.Unsupported(q.at, "this server's health check cannot be imported, so checktype=connect is used instead")
-	if line, ok := t.report.Check(append(t.connect(v, q), importer.Word{Text: "initial=down"})); ok {
+	t.report.Unsupported(server.at, "this server's health check cannot be imported, so checktype=connect is used instead")
+	if line, ok := t.report.Check(append(t.connect(v, server), importer.Word{Text: "initial=down"})); ok {
 		return line, false
 	}
 	return none, false
 }
 
 // program returns a script check. As with ldirectord, the script gets the service and the server as arguments.
-func (t *translator) program(v *section, q target) importer.Statement {
+func (t *translator) program(v *section, server target) importer.Statement {
 	command := t.get(v, "checkcommand", "/bin/true")
 	fields := strings.Fields(cmp.Or(command.value, "/bin/true"))
-	out := append(newCheck(q.at, "script"), importer.Word{At: command.at, Text: importer.Option("path", fields[0])})
-	host := q.vip
-	if vip, _, err := t.report.AddrPort(v.at, q.vip); err == nil {
+	out := append(newCheck(server.at, "script"), importer.Word{At: command.at, Text: importer.Option("path", fields[0])})
+	host := server.vip
+	if vip, _, err := t.report.AddrPort(v.at, server.vip); err == nil {
 		host = vip.Addr().String()
 	}
-	for _, a := range append(fields[1:], host, fmt.Sprint(q.vport), q.real.Addr().String(), fmt.Sprint(q.real.Port())) {
+	for _, a := range append(fields[1:], host, fmt.Sprint(server.vport), server.real.Addr().String(), fmt.Sprint(server.real.Port())) {
 		out = append(out, importer.Word{At: command.at, Text: importer.Option("arg", a)})
 	}
 	return out
 }
 
 // timing returns the options that reproduce ldirectord's timing: a server is down until its first success, and after
-// failurecount failures in a row. key names the timeout to use; the other one is its default.
+// failurecount failures in a row. key is checktimeout or negotiatetimeout; each defaults to the other.
 func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	fallback := map[string]string{"checktimeout": "5", "negotiatetimeout": "30"}[key]
 	other := map[string]string{"checktimeout": "negotiatetimeout", "negotiatetimeout": "checktimeout"}[key]
@@ -111,8 +110,8 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 		timeout = t.get(v, other, fallback)
 	}
 	interval := t.get(v, "checkinterval", "10")
-	isOwn := interval.at == v.values["checkinterval"].at
-	if isOwn && !yes(t.global.values["fork"].value) {
+	setInService := interval.at == v.values["checkinterval"].at
+	if setInService && !yes(t.global.values["fork"].value) {
 		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set; the import follows the same rule and uses the global checkinterval")
 		interval = cmp.Or(t.global.values["checkinterval"], setting{value: "10"})
 	}
@@ -128,29 +127,29 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 }
 
 // connect returns a TCP check, or a ping for UDP and for a server without a port.
-func (t *translator) connect(v *section, q target) importer.Statement {
-	if q.protocol == "udp" {
-		return newCheck(q.at, "ping")
+func (t *translator) connect(v *section, server target) importer.Statement {
+	if server.protocol == "udp" {
+		return newCheck(server.at, "ping")
 	}
-	if q.real.Port() == 0 && t.get(v, "checkport", "").value == "" {
-		t.report.Changed(q.at, "no port is given for this server, so the check pings the server instead of connecting to it; consider setting checkport")
-		return newCheck(q.at, "ping")
+	if server.real.Port() == 0 && t.get(v, "checkport", "").value == "" {
+		t.report.Changed(server.at, "no port is given for this server, so the check pings the server instead of connecting to it; consider setting checkport")
+		return newCheck(server.at, "ping")
 	}
-	return newCheck(q.at, "tcp")
+	return newCheck(server.at, "tcp")
 }
 
 // negotiate returns a check that speaks the service's protocol, or nil for none. It reports settings that the check ignores.
-func (t *translator) negotiate(v *section, q target) importer.Statement {
+func (t *translator) negotiate(v *section, server target) importer.Statement {
 	request, receive := t.get(v, "request", ""), t.get(v, "receive", "")
-	if len(q.pair) > 0 {
-		request = setting{q.at, q.pair[0]}
+	if len(server.requestReceive) > 0 {
+		request = setting{server.at, server.requestReceive[0]}
 	}
-	if len(q.pair) > 1 {
-		receive = setting{q.at, q.pair[1]}
+	if len(server.requestReceive) > 1 {
+		receive = setting{server.at, server.requestReceive[1]}
 	}
-	service := t.get(v, "service", cmp.Or(services[q.vport], "none"))
+	service := t.get(v, "service", cmp.Or(services[server.vport], "none"))
 	begin := func(kind string, more ...importer.Word) importer.Statement {
-		return slices.Concat(newCheck(q.at, kind), importer.Statement{service.silent()}, more)
+		return slices.Concat(newCheck(server.at, kind), importer.Statement{service.silent()}, more)
 	}
 	regex := func(name string) importer.Statement {
 		if receive.value == "" {
@@ -162,7 +161,7 @@ func (t *translator) negotiate(v *section, q target) importer.Statement {
 		}
 		return importer.Statement{receive.option(name)}
 	}
-	lost := func(s setting, why string) {
+	reportUnused := func(s setting, why string) {
 		if s.value != "" {
 			t.report.Unsupported(s.at, "%s", why)
 		}
@@ -182,29 +181,30 @@ func (t *translator) negotiate(v *section, q target) importer.Statement {
 		}
 		return append(begin("dns", options...), regex("regex")...)
 	case "smtp", "submission":
-		if service.value == "submission" && q.real.Port() == 0 {
+		if service.value == "submission" && server.real.Port() == 0 {
 			return begin("smtp", importer.Word{At: service.at, Text: "port=587"})
 		}
 		return begin("smtp")
 	case "ftp":
-		lost(request, "ldirectord downloaded this file, but Systole's FTP check only logs in. To test the download, use a check script")
-		lost(receive, "ldirectord looked for this text in the downloaded file, but Systole's FTP check downloads nothing. To test the file's contents, use a check script")
+		reportUnused(request, "ldirectord downloaded this file, but Systole's FTP check only logs in. To test the download, use a check script")
+		reportUnused(receive, "ldirectord looked for this text in the downloaded file, but Systole's FTP check downloads nothing. To test the file's contents, use a check script")
 		return t.login(v, begin("ftp"))
 	case "imap", "imaps":
-		return t.login(v, begin("imap", secure("imap", service, q)...))
+		return t.login(v, begin("imap", tlsOptions("imap", service, server)...))
 	case "pop", "pops":
-		return t.login(v, begin("pop3", secure("pop3", service, q)...))
+		return t.login(v, begin("pop3", tlsOptions("pop3", service, server)...))
 	case "ldap", "ldaps":
-		check := begin("ldap", secure("ldap", service, q)...)
+		check := begin("ldap", tlsOptions("ldap", service, server)...)
 		if request.value != "" {
 			check = append(check, request.option("base"))
 		}
-		lost(receive, "ldirectord looked for this text in the LDAP search result, but Systole's LDAP check tests only that the entry named in \"request\" exists. To test the entry's contents, use a check script")
+		reportUnused(receive, "ldirectord looked for this text in the LDAP search result, but Systole's LDAP check tests only that the entry named in \"request\" exists. To test the entry's contents, use a check script")
 		return t.login(v, check)
 	case "mysql", "pgsql":
 		check := begin(service.value)
 		before := len(check)
-		if check = t.login(v, check); len(check) == before {
+		check = t.login(v, check)
+		if len(check) == before { // without a login, the check cannot open a database or run a query
 			return check
 		}
 		if d := t.get(v, "database", ""); d.value != "" {
@@ -223,12 +223,9 @@ func (t *translator) negotiate(v *section, q target) importer.Statement {
 		}
 		return append(check, regex("expect")...)
 	}
-	at := service.at
-	if at == (importer.Place{}) {
-		at = q.at
-	}
+	at := cmp.Or(service.at, server.at)
 	t.report.Unsupported(at, "Systole has no health check for the protocol %q, so it only connects to the server (or pings it, for UDP); use a check script to test the protocol itself", service.value)
-	return t.connect(v, q)
+	return t.connect(v, server)
 }
 
 // page returns the options of an HTTP check. A request that is a full URL can name another host and port.
@@ -260,11 +257,11 @@ func (t *translator) page(v *section, request setting) importer.Statement {
 	return out
 }
 
-// secure returns the TLS options for a service whose name ends in "s", such as imaps.
-func secure(kind string, service setting, q target) (out importer.Statement) {
+// tlsOptions returns the TLS options for a service whose name ends in "s", such as imaps.
+func tlsOptions(kind string, service setting, server target) (out importer.Statement) {
 	if strings.HasSuffix(service.value, "s") {
 		out = append(out, importer.Word{At: service.at, Text: "tls=yes"})
-		if q.real.Port() == 0 {
+		if server.real.Port() == 0 {
 			out = append(out, importer.Word{At: service.at, Text: fmt.Sprintf("port=%d", map[string]int{"imap": 993, "pop3": 995, "ldap": 636}[kind])})
 		}
 	}
@@ -286,14 +283,14 @@ func (t *translator) login(v *section, check importer.Statement) importer.Statem
 	file, known := t.passwords[key]
 	if !known {
 		file = "/etc/systole/check-" + importer.SanitizeID(user.value)
-		of := 0
+		sameName := 0 // one user may have several passwords, and each needs its own file
 		for k := range t.passwords {
 			if importer.SanitizeID(k[0]) == importer.SanitizeID(user.value) {
-				of++
+				sameName++
 			}
 		}
-		if of > 0 {
-			file += fmt.Sprintf("-%d", of+1)
+		if sameName > 0 {
+			file += fmt.Sprintf("-%d", sameName+1)
 		}
 		t.passwords[key] = file
 	}

@@ -44,9 +44,9 @@ func Import(src Source) importer.Result {
 type Reader struct {
 	Report *importer.Report
 	Open   importer.Opener  // as in Source
-	Mails  []importer.Mails // of each service
+	Mails  []importer.Mails // output: the email settings of each service that was read
 
-	passwords map[[2]string]string // the file for each user and password
+	passwords map[[2]string]string // the path of the password file, by user and password
 	seen      []string             // names of files that were read
 }
 
@@ -108,8 +108,8 @@ func (s setting) silent() importer.Word { return importer.Word{At: s.at, Silent:
 
 // section holds the global settings, or those of one virtual service.
 type section struct {
-	setting      // the line virtual=
-	ipv6    bool // it is virtual6=
+	setting      // the virtual= line that begins the section
+	ipv6    bool // that line is virtual6=
 	values  map[string]setting
 	reals   []setting
 }
@@ -127,12 +127,12 @@ type scope int
 
 const (
 	unknown  scope = iota
-	anywhere       // global, or of one virtual service
+	anywhere       // in the global section, or in a virtual service
 	globalOnly
 	serviceOnly
 )
 
-// keys lists all valid keys. One with a note is not imported: it is unsupported if lost is set, and otherwise not needed.
+// keys lists all valid keys. A key with a note is not imported: it is reported as unsupported if lost is set, else as not needed.
 var keys = map[string]struct {
 	kind scope
 	lost bool
@@ -175,7 +175,7 @@ func (t *translator) read(f importer.File) {
 			continue
 		}
 		margin := line[:len(line)-len(strings.TrimLeft(line, " \t"))]
-		indented := strings.Contains(margin, "\t") || len(margin) >= 4
+		indented := strings.Contains(margin, "\t") || len(margin) >= 4 // a smaller indent is accepted below, with a note
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		k := keys[key].kind
@@ -297,8 +297,8 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 		t.report.Changed(v.at, "quiescent is not set, so Systole removes failed servers from the IPVS table. ldirectord does the same, although the ldirectord manual says that their weight is set to 0")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
-	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {
-		options = append(options, importer.Word{At: silent.at, Text: "alerts=no"})
+	if status := t.get(v, "emailalertstatus", ""); status.value == "none" && t.get(v, "emailalert", "").value != "" {
+		options = append(options, importer.Word{At: status.at, Text: "alerts=no"})
 	}
 	options = append(options, t.hooks(v, protocol.value)...)
 	s.Lines = append(s.Lines, append(options, importer.Word{At: v.at, Text: "panic=off"}))
@@ -359,7 +359,7 @@ func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	if len(words) == 0 {
 		return nil
 	}
-	ap, has, err := t.report.AddrPort(fallback.at, words[0])
+	ap, hasPort, err := t.report.AddrPort(fallback.at, words[0])
 	if err != nil {
 		t.report.Unsupported(fallback.at, "%v", err)
 		return nil
@@ -368,105 +368,105 @@ func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	if len(words) > 1 {
 		forward = words[1]
 	}
-	if !has || forward != "masq" {
-		if has && port != 0 && ap.Port() != port {
+	if !hasPort || forward != "masq" {
+		if hasPort && port != 0 && ap.Port() != port {
 			t.report.Changed(fallback.at, "only masq can forward to a different port, so the fallback server uses the port of its virtual service, not the one given here")
 		}
 		ap = netip.AddrPortFrom(ap.Addr(), port)
 	}
-	where := ap.String()
+	server := ap.String()
 	if forward != "masq" && port == 0 {
-		where = ap.Addr().String()
+		server = ap.Addr().String()
 	}
-	return importer.Statement{{At: fallback.at, Text: "sorry"}, {At: fallback.at, Text: where}, setting{fallback.at, forward}.option("forward")}
+	return importer.Statement{{At: fallback.at, Text: "sorry"}, {At: fallback.at, Text: server}, setting{fallback.at, forward}.option("forward")}
 }
 
 // maxRange is how many servers one line may stand for.
 const maxRange = 1 << 10
 
-// doubled matches ADDRESS::PORT, a typo that ldirectord's own examples have.
-var doubled = regexp.MustCompile(`^([0-9.]+)::([0-9a-z-]+)$`)
+// doubleColon matches ADDRESS::PORT, a typo that ldirectord's own examples have.
+var doubleColon = regexp.MustCompile(`^([0-9.]+)::([0-9a-z-]+)$`)
 
 // real writes the servers of a line: IP[->IP][:port] METHOD [weight] ["request", "receive"] [l:N] [u:N].
 func (t *translator) real(v *section, r setting, protocol string, vport uint16) []importer.Statement {
 	words := fields(r.value)
-	lost := func(format string, args ...any) []importer.Statement {
+	reject := func(format string, args ...any) []importer.Statement {
 		t.report.Unsupported(r.at, format, args...)
 		return nil
 	}
 	if len(words) == 0 {
-		return lost("expected ADDRESS:PORT followed by gate, masq or ipip")
+		return reject("expected ADDRESS:PORT followed by gate, masq or ipip")
 	}
 	if len(words) == 1 {
 		t.report.Changed(r.at, "no forwarding method is given: gate is used")
 		words = append(words, "gate")
 	}
-	from, to, isRange := strings.Cut(doubled.ReplaceAllString(words[0], "$1:$2"), "->")
-	first, has, err := t.report.AddrPort(r.at, from)
+	from, to, isRange := strings.Cut(doubleColon.ReplaceAllString(words[0], "$1:$2"), "->")
+	first, hasPort, err := t.report.AddrPort(r.at, from)
 	last := first.Addr()
 	if isRange && err == nil {
 		var end netip.AddrPort
-		end, has, err = t.report.AddrPort(r.at, to)
+		end, hasPort, err = t.report.AddrPort(r.at, to)
 		first, last = netip.AddrPortFrom(first.Addr(), end.Port()), end.Addr()
 	}
 	if err != nil {
-		return lost("%v", err)
+		return reject("%v", err)
 	}
 	port := first.Port()
 	if forward := words[1]; forward != "masq" && port != vport {
-		if has && vport != 0 {
+		if hasPort && vport != 0 {
 			t.report.Changed(r.at, "only masq can forward to a different port, so this real server uses the service's port, %d", vport)
 		}
 		port = vport
-	} else if !has {
+	} else if !hasPort {
 		port = vport
 	}
-	options, pair := t.serverOptions(r, words[1:])
+	options, requestReceive := t.serverOptions(r, words[1:])
 	var lines []importer.Statement
 	for a := first.Addr(); ; a = a.Next() {
 		real := netip.AddrPortFrom(a, port)
-		check, off := t.check(v, target{at: r.at, vip: v.value, protocol: protocol, vport: vport, real: real, pair: pair})
-		own := options
+		check, off := t.check(v, target{at: r.at, vip: v.value, protocol: protocol, vport: vport, real: real, requestReceive: requestReceive})
+		serverOptions := options
 		if off {
-			own = own.With(importer.Word{At: r.at, Text: "weight=0"})
+			serverOptions = serverOptions.With(importer.Word{At: r.at, Text: "weight=0"})
 		}
-		lines = append(lines, append(importer.Statement{{At: r.at, Text: "real"}, {At: r.at, Text: real.String()}}, own...), check)
+		lines = append(lines, append(importer.Statement{{At: r.at, Text: "real"}, {At: r.at, Text: real.String()}}, serverOptions...), check)
 		if a == last || !a.Less(last) {
 			return lines
 		}
 		if len(lines) > 2*maxRange {
-			return lost("this line defines more than %d servers, which is too many", maxRange)
+			return reject("this line defines more than %d servers, which is too many", maxRange)
 		}
 	}
 }
 
 // serverOptions reads what follows a server's address: the method, weight and thresholds, and a request with its answer.
-func (t *translator) serverOptions(r setting, words []string) (options importer.Statement, pair []string) {
+func (t *translator) serverOptions(r setting, words []string) (options importer.Statement, requestReceive []string) {
 	set := func(name, value string) {
 		options = options.With(importer.Word{At: r.at, Text: importer.Option(name, value)})
 	}
 	set("forward", words[0])
 	for i := 1; i < len(words); i++ {
 		w := words[i]
-		_, number := strconv.ParseUint(w, 10, 32)
+		_, numberErr := strconv.ParseUint(w, 10, 32)
 		flag := map[string]string{"-w": "weight", "-x": "upper", "-y": "lower"}[w]
 		switch {
 		case flag != "" && i+1 < len(words):
 			i++
 			set(flag, words[i])
-		case number == nil && len(pair) == 0 && options.Option("weight") < 0:
+		case numberErr == nil && len(requestReceive) == 0 && options.Option("weight") < 0:
 			set("weight", w)
 		case threshold(w, "l:") != "":
 			set("lower", threshold(w, "l:"))
 		case threshold(w, "u:") != "":
 			set("upper", threshold(w, "u:"))
-		case len(pair) < 2:
-			pair = append(pair, w)
+		case len(requestReceive) < 2:
+			requestReceive = append(requestReceive, w)
 		default:
 			t.report.Unsupported(r.at, "%q is not valid after the server's address", w)
 		}
 	}
-	return options, pair
+	return options, requestReceive
 }
 
 func threshold(w, prefix string) string {

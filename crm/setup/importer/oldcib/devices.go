@@ -10,7 +10,7 @@ import (
 	"systole/crm/setup/importer/stonith"
 )
 
-// This file replaces STONITH plugins. A device keeps its id, so constraints and fencing levels still name it.
+// This file replaces old STONITH plugins with fence agents. A device keeps its ID, so constraints and fencing levels stay valid.
 
 // deviceTimeout is long enough for a fence agent to log in.
 const deviceTimeout = time.Minute
@@ -32,17 +32,19 @@ func (t *translator) device(v *effective.View, r effective.Resource) {
 	for _, p := range d.Params {
 		params = params.Append(cib.New("nvpair", "id", change.SanitizeID(params.ID()+"-"+p.Name), "name", p.Name, "value", p.Value))
 	}
-	retype := func(e *cib.Element) *cib.Element {
+	switchAgent := func(e *cib.Element) *cib.Element {
 		if e.Get("type") != "" {
 			e = e.With("type", d.Agent).Without("provider")
 		}
 		return without(e, "instance_attributes")
 	}
-	t.edit(r.Template, retype)
-	if len(r.Within) > 0 && len(r.Within[0].Members) == 1 { // a clone passes its parameters on
-		t.edit(r.Within[0].ID, retype)
+	t.edit(r.Template, switchAgent)
+	if len(r.Within) > 0 && len(r.Within[0].Members) == 1 { // the device would inherit the old parameters of its clone
+		t.edit(r.Within[0].ID, switchAgent)
 	}
-	t.edit(r.ID, func(e *cib.Element) *cib.Element { return retype(e).InsertChild(0, change.WithFreeIDs(params, t.root)) })
+	t.edit(r.ID, func(e *cib.Element) *cib.Element {
+		return switchAgent(e).InsertChild(0, change.WithFreeIDs(params, t.root))
+	})
 	t.changed("%s: the plugin %s becomes the fence agent %s", r.ID, r.Type, d.Agent)
 	t.raiseTimeouts(v, r, deviceTimeout)
 	for _, note := range d.Notes {

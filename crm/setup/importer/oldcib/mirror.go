@@ -9,23 +9,24 @@ import (
 	"systole/crm/effective"
 )
 
-// This file replaces drbddisk with a promotable clone. What needed the script started must now need the clone promoted.
+// This file replaces Heartbeat's script drbddisk, whose start made a DRBD device primary, with a promotable clone. A resource
+// that depended on the script being started must now depend on the clone being promoted.
 
-// mirror puts clone in the place of the drbddisk resource r, and rewrites the constraints on r.
-func (t *translator) mirror(r effective.Resource, clone *cib.Element) {
+// replaceDRBDDisk puts clone in the place of the drbddisk resource r, and rewrites the constraints on r.
+func (t *translator) replaceDRBDDisk(r effective.Resource, clone *cib.Element) {
 	old, parent := change.Resource(t.root, r.ID)
-	grouped := old != nil && len(r.Within) == 1 && parent.Name() == "group" && len(change.Primitives(parent)) > 1
-	alone := old != nil && len(r.Within) == 0
-	if !(grouped || alone) || t.inSet(r.ID) {
+	inGroupWithOthers := old != nil && len(r.Within) == 1 && parent.Name() == "group" && len(change.Primitives(parent)) > 1
+	topLevel := old != nil && len(r.Within) == 0
+	if !(inGroupWithOthers || topLevel) || t.inSet(r.ID) {
 		t.lost("%s: drbddisk is in a clone, a resource set or a group of its own: replace it with a promotable clone of ocf:linbit:drbd", r.ID)
 		return
 	}
 	primitive := t.inherit(clone.Child("primitive"), without(old, "operations"))
 	clone = change.WithFreeIDs(without(clone, "primitive"), t.root).Append(primitive)
-	if grouped {
+	if inGroupWithOthers {
 		t.replace(parent, parent.RemoveChild(slices.Index(parent.Children(), old)))
 		t.add("resources", clone)
-		t.follow(parent.ID(), clone.ID())
+		t.followPromoted(parent.ID(), clone.ID())
 	} else {
 		t.replace(old, clone)
 	}
@@ -46,7 +47,7 @@ func (t *translator) inSet(id string) bool {
 	return false
 }
 
-func (t *translator) follow(group, clone string) {
+func (t *translator) followPromoted(group, clone string) {
 	with := cib.New("rsc_colocation", "id", group+"-with-"+clone, "score", "INFINITY", "rsc", group, "with-rsc", clone, "with-rsc-role", "Promoted")
 	after := cib.New("rsc_order", "id", clone+"-before-"+group, "kind", "Mandatory", "first", clone, "first-action", "promote", "then", group, "then-action", "start")
 	t.add("constraints", change.WithFreeIDs(with, t.root))
@@ -78,12 +79,12 @@ func promoted(c *cib.Element, script, clone string) *cib.Element {
 func promotedOrder(c *cib.Element, script, clone string) *cib.Element {
 	first := cmp.Or(c.Get("first-action"), "start")
 	then := cmp.Or(c.Get("then-action"), first)
-	instead := map[string]string{"start": "promote", "stop": "demote"}
+	cloneAction := map[string]string{"start": "promote", "stop": "demote"}
 	switch script {
 	case c.Get("first"):
-		return c.With("first", clone).With("first-action", cmp.Or(instead[first], first)).With("then-action", then)
+		return c.With("first", clone).With("first-action", cmp.Or(cloneAction[first], first)).With("then-action", then)
 	case c.Get("then"):
-		return c.With("then", clone).With("first-action", first).With("then-action", cmp.Or(instead[then], then))
+		return c.With("then", clone).With("first-action", first).With("then-action", cmp.Or(cloneAction[then], then))
 	}
 	return c
 }

@@ -24,14 +24,14 @@ import (
 // Source is the input of [Import].
 type Source struct {
 	File importer.File
-	// Cluster is ha.cf; without text there is none.
+	// Cluster is ha.cf. Its Text is empty if the user gave none.
 	Cluster importer.File
 	Names   importer.Resolver
 	// Now is the time for which date rules are evaluated.
 	Now time.Time
 }
 
-// translator edits a document, and notes what it does.
+// translator edits the CIB in root, and collects notes for the report on what it changed or could not import.
 type translator struct {
 	root  *cib.Element
 	now   time.Time
@@ -57,7 +57,7 @@ func (t *translator) lost(format string, args ...any) {
 	t.notes.Lost = append(t.notes.Lost, fmt.Sprintf(format, args...))
 }
 
-// Upgrade is [cib.Upgrade] for a document that goes to [Programs] next.
+// Upgrade calls [cib.Upgrade] on an outdated document, but drops its notes on obsolete programs, since [Programs] replaces those.
 func Upgrade(root *cib.Element) (*cib.Element, cib.Notes, error) {
 	if root.Name() == "configuration" {
 		root = cib.New("cib").WithChildren(root)
@@ -103,9 +103,9 @@ func Import(src Source) importer.Result {
 	t.root = change.WithoutOldManager(t.root)
 	cluster := haresources.ReadCluster(haresources.Source{Cluster: src.Cluster, Names: src.Names}, r.Report, t.view().Options().Fencing())
 	t.takeover(cluster.Takeover)
-	t.foreign()
-	if cluster.Config.Empty() {
-		t.unsetPingd()
+	t.reportLeftovers()
+	if cluster.Config.Empty() { // ha.cf added no ping resource
+		t.reportUnsetPingd()
 	}
 	r.Report.Unfinished = append(r.Report.Unfinished, t.unfinished...)
 	r.Nodes = t.nodes()
@@ -164,8 +164,8 @@ func FromHeartbeat(doc *cib.Element) bool {
 	return cib.Outdated(doc) && cib.IsHeartbeat(doc)
 }
 
-// foreign reports the remaining objects that depend on the old cluster manager.
-func (t *translator) foreign() {
+// reportLeftovers reports the remaining objects that depend on the old cluster manager.
+func (t *translator) reportLeftovers() {
 	for _, f := range verify.Foreign(t.root) {
 		t.lost("%s: %s", cmp.Or(f.Object, "cib"), f.Msg)
 	}
@@ -176,8 +176,8 @@ func (t *translator) foreign() {
 	}
 }
 
-// unsetPingd reports the constraints that relied on a pingd which ha.cf started.
-func (t *translator) unsetPingd() {
+// reportUnsetPingd reports the constraints that relied on a pingd which ha.cf started.
+func (t *translator) reportUnsetPingd() {
 	pings := func(r effective.Resource) bool { return r.Type == "ping" || r.Type == "pingd" }
 	if slices.ContainsFunc(t.view().Resources(), pings) {
 		return
@@ -193,23 +193,24 @@ func readsPingd(e *cib.Element) bool {
 	return e.Get("attribute") == "pingd" || e.Get("score-attribute") == "pingd" || slices.ContainsFunc(e.Children(), readsPingd)
 }
 
-// config writes the result. The new cluster has its own ids for the nodes, so only their attributes are kept.
-func (t *translator) config(more importer.Config) (c importer.Config, err error) {
-	var described []*cib.Element
+// config returns the edited document as crm text, followed by fromHaCf. The new cluster assigns its own node IDs, so a node is
+// kept only if it has attributes, and is identified by its name.
+func (t *translator) config(fromHaCf importer.Config) (c importer.Config, err error) {
+	var withAttributes []*cib.Element
 	for node := range t.conf().Child("nodes").Each("node") {
 		if len(node.Children()) > 0 {
-			described = append(described, node.With("id", node.Get("uname")))
+			withAttributes = append(withAttributes, node.With("id", node.Get("uname")))
 		}
 	}
 	if nodes := t.conf().Child("nodes"); nodes != nil {
-		t.replace(nodes, nodes.WithChildren(described...))
+		t.replace(nodes, nodes.WithChildren(withAttributes...))
 	}
 	draft := clitext.NewDraft(t.conf())
-	for _, o := range more.Objects() {
+	for _, o := range fromHaCf.Objects() {
 		if draft.Has(o.ID) {
 			return c, fmt.Errorf("pingd of ha.cf becomes a resource named %s, but the configuration has that id already: rename that object", o.ID)
 		}
 	}
 	text, err := draft.Show(nil, nil, clitext.ShowOptions{DocumentOrder: true})
-	return importer.Verbatim(text + more.Text()), err
+	return importer.Verbatim(text + fromHaCf.Text()), err
 }

@@ -14,7 +14,8 @@ import (
 	"systole/resources"
 )
 
-// This file replaces Heartbeat's scripts. One without an equivalent is kept, so that its dependents do not start without it.
+// This file replaces Heartbeat's resource scripts with agents. A script without an equivalent stays in the configuration, so that
+// the resources that depend on it do not start without it.
 
 const scriptClass = "heartbeat"
 
@@ -22,7 +23,7 @@ const scriptClass = "heartbeat"
 const unitTimeout = 100 * time.Second
 
 // initScripts changes lsb resources to the class service, because they may be systemd units by now. It also restores
-// the class heartbeat from old, the original document, because the upgrade takes a script without arguments for lsb.
+// the class heartbeat from old, the original document, because cib.Upgrade turns a script without arguments into lsb.
 func (t *translator) initScripts(old *cib.Element) {
 	v := t.view()
 	for _, r := range v.Resources() {
@@ -45,22 +46,22 @@ func (t *translator) script(v *effective.View, r effective.Resource) {
 		t.lost("%s: rules or a template choose the arguments of the script %s: choose an agent (crm ra list ocf)", r.ID, r.Type)
 		return
 	}
-	made, err := replacement(r, v.Params(r, nil))
+	newElement, err := replacement(r, v.Params(r, nil))
 	if err != nil {
 		t.lost("%s: %v", r.ID, err)
 		return
 	}
-	if made.Name() == "clone" {
-		t.mirror(r, made)
+	if newElement.Name() == "clone" {
+		t.replaceDRBDDisk(r, newElement)
 		return
 	}
-	t.edit(r.ID, func(e *cib.Element) *cib.Element { return t.inherit(without(made, "operations"), e) })
-	agent := resources.AgentID{Class: resources.Class(made.Get("class")), Provider: made.Get("provider"), Type: made.Get("type")}
+	t.edit(r.ID, func(e *cib.Element) *cib.Element { return t.inherit(without(newElement, "operations"), e) })
+	agent := resources.AgentID{Class: resources.Class(newElement.Get("class")), Provider: newElement.Get("provider"), Type: newElement.Get("type")}
 	t.changed("%s: the script %s becomes %s", r.ID, r.Type, agent)
-	if made.Get("class") == "service" {
+	if newElement.Get("class") == "service" {
 		t.changed("%s: %s must not start at boot", r.ID, r.Type)
 	}
-	t.raiseTimeouts(v, r, longestTimeout(made))
+	t.raiseTimeouts(v, r, longestTimeout(newElement))
 }
 
 // replacement returns the element that the haresources importer produces for a script.
@@ -98,10 +99,10 @@ func arguments(params map[string]string) (args []string, err error) {
 }
 
 // inherit gives a new primitive the id of the old one, and all its children except for the parameters.
-func (t *translator) inherit(made, old *cib.Element) *cib.Element {
+func (t *translator) inherit(primitive, old *cib.Element) *cib.Element {
 	kept := without(old, "instance_attributes").Children()
-	made = change.WithFreeIDs(made, t.root).With("id", old.ID())
-	return made.WithChildren(slices.Concat(made.Children(), kept)...)
+	primitive = change.WithFreeIDs(primitive, t.root).With("id", old.ID())
+	return primitive.WithChildren(slices.Concat(primitive.Children(), kept)...)
 }
 
 func longestTimeout(primitive *cib.Element) (longest time.Duration) {

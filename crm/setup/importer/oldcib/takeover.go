@@ -21,11 +21,11 @@ func Takeover(conf *cib.Element, now time.Time) (*cib.Element, cib.Notes) {
 	return t.conf(), t.notes
 }
 
-// takeover sets the options in pair on a two-node cluster, unless the configuration has chosen its own. It also reports
-// fencing that is enabled without a device.
-func (t *translator) takeover(pair []importer.Setting) {
+// takeover applies settings to a cluster that has two nodes or lists none, unless it already sets two-node-takeover. It also
+// reports fencing that is enabled without a device, and switches it off on two nodes, where nothing would start otherwise.
+func (t *translator) takeover(settings []importer.Setting) {
 	v := t.view()
-	_, chosen := v.Options().Lookup("two-node-takeover")
+	_, configured := v.Options().Lookup("two-node-takeover")
 	nodes := len(t.nodes())
 	mayBePair := nodes == 2 || nodes == 0
 	hasDevice := slices.ContainsFunc(v.Resources(), func(r effective.Resource) bool { return r.Class == "stonith" })
@@ -37,14 +37,14 @@ func (t *translator) takeover(pair []importer.Setting) {
 	case cannotFence:
 		t.lost("fencing is on without a usable device, so nothing will start: run crm cluster fencing setup")
 	}
-	if !mayBePair || chosen {
+	if !mayBePair || configured {
 		return
 	}
 	if v.Options().Text("no-quorum-policy") == "ignore" {
 		t.option("no-quorum-policy", "stop")
 	}
-	for _, s := range pair {
-		if _, own := v.Options().Lookup(s.Name); !own {
+	for _, s := range settings {
+		if _, isSet := v.Options().Lookup(s.Name); !isSet {
 			t.option(s.Name, s.Value)
 		}
 	}

@@ -29,18 +29,19 @@ var plainRequest = regexp.MustCompile(`^GET (/[!-~]*) HTTP/1\.0\r\n\r\n$`)
 // check returns the check statement for a server of the virtual server b. With withPort, it names the port explicitly.
 func (t *translator) check(b *block, protocol string, port uint16, withPort bool) importer.Statement {
 	timeout, reentry := b.values["timeout"], b.values["reentry"]
-	every := t.number(timeout, defaultTimeout, 1, maxSeconds)
-	rise := min(max((t.number(reentry, defaultReentry, 0, maxSeconds)+every-1)/every, 1), maxRise)
+	interval := t.number(timeout, defaultTimeout, 1, maxSeconds)
+	delay := t.number(reentry, defaultReentry, 0, maxSeconds) // how long a failed server stays out
+	rise := min(max((delay+interval-1)/interval, 1), maxRise)
 	t.report.Changed(reentry.at, "this delay becomes rise=%d, which is the number of consecutive health checks that a failed server must pass before it is used again", rise)
-	rest := importer.Statement{
-		{At: timeout.at, Text: fmt.Sprintf("interval=%ds", every)}, {At: timeout.at, Text: fmt.Sprintf("timeout=%ds", every)},
+	common := importer.Statement{
+		{At: timeout.at, Text: fmt.Sprintf("interval=%ds", interval)}, {At: timeout.at, Text: fmt.Sprintf("timeout=%ds", interval)},
 		{At: reentry.at, Text: fmt.Sprintf("rise=%d", rise)}, {At: b.at, Text: "fall=1"},
 	}
 	if withPort {
-		rest = append(rest, importer.Word{At: b.at, Text: fmt.Sprintf("port=%d", port)})
+		common = append(common, importer.Word{At: b.at, Text: fmt.Sprintf("port=%d", port)})
 	}
-	for _, words := range []importer.Statement{t.checkWords(b, protocol), {{At: b.at, Text: protocol}}} {
-		if line, ok := t.report.Check(append(words, rest...)); ok {
+	for _, words := range []importer.Statement{t.checkWords(b, protocol), {{At: b.at, Text: protocol}}} { // else only connect
+		if line, ok := t.report.Check(append(words, common...)); ok {
 			return line
 		}
 	}
@@ -53,19 +54,19 @@ func (t *translator) checkWords(b *block, protocol string) (words importer.State
 	add := func(from value, name, text string) {
 		words = append(words, importer.Word{At: from.at, Text: importer.Option(name, text)})
 	}
-	pattern, answer := t.pattern(b), "expect"
+	pattern, patternOption := t.pattern(b), "expect"
 	argv := t.sendProgram(b, "{address}")
 	request := plainRequest.FindStringSubmatch(unescaped(send.text))
 	words = importer.Statement{{At: b.at, Text: protocol}}
 	switch {
 	case argv != nil:
-		words, answer = importer.Statement{{At: program.at, Text: "script"}}, "regex"
+		words, patternOption = importer.Statement{{At: program.at, Text: "script"}}, "regex"
 		add(program, "path", argv[0])
 		for _, a := range argv[1:] {
 			add(program, "arg", a)
 		}
 		t.report.Changed(program.at, "install the program on every director; under Systole, the check passes only if the program also exits with status 0")
-	case program.isSet(): // but it is invalid
+	case program.isSet(): // send_program is invalid, which sendProgram has reported
 		return words
 	case request != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP"):
 		words = importer.Statement{{At: send.at, Text: "http"}, {At: expect.at, Text: "status=100-599"}}
@@ -76,7 +77,7 @@ func (t *translator) checkWords(b *block, protocol string) (words importer.State
 		add(send, "send", "hex:"+hex.EncodeToString([]byte(unescaped(send.text))))
 	}
 	if pattern != "" {
-		add(expect, answer, pattern)
+		add(expect, patternOption, pattern)
 	}
 	return words
 }
@@ -91,16 +92,16 @@ func (t *translator) pattern(b *block) string {
 		return "(?s)."
 	case t.on(regex):
 		t.report.Taken(regex.at)
-		if strings.HasPrefix(expect.text, "hex:") { // which would mean bytes to the check
+		if strings.HasPrefix(expect.text, "hex:") { // without parentheses, the check would read the text as hexadecimal bytes
 			return "(" + expect.text + ")"
 		}
 		return expect.text
 	}
-	return "^" + visible.Replace(regexp.QuoteMeta(unescaped(expect.text)))
+	return "^" + escapeControls.Replace(regexp.QuoteMeta(unescaped(expect.text)))
 }
 
-// visible escapes the characters that a line cannot hold.
-var visible = strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`)
+// escapeControls escapes the characters that a line cannot hold.
+var escapeControls = strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`)
 
 // unescaped reads \n, \r and \t; after any other backslash the next character stands for itself.
 func unescaped(s string) string {
@@ -109,8 +110,9 @@ func unescaped(s string) string {
 		c := s[i]
 		if c == '\\' && i+1 < len(s) {
 			i++
-			if c = s[i]; strings.IndexByte("nrt", c) >= 0 {
-				c = "\n\r\t"[strings.IndexByte("nrt", c)]
+			c = s[i]
+			if n := strings.IndexByte("nrt", c); n >= 0 {
+				c = "\n\r\t"[n]
 			}
 		}
 		b.WriteByte(c)

@@ -32,7 +32,7 @@ func (v value) isSet() bool {
 	return len(f) > 0 && f[0] != "0.0.0.0"
 }
 
-// keys and inner list the keys and the nested blocks that each kind of block may have. The file's own kind is "".
+// keys and nestedKinds list the keys and the nested blocks that each kind of block may have. The file's own kind is "".
 var (
 	keys = map[string]string{
 		"": "serial_no service primary primary_private backup backup_private backup_active heartbeat heartbeat_port keepalive deadtime rsh_command " +
@@ -43,40 +43,40 @@ var (
 		"server":   "active address port weight",
 		"failover": "active address vip_nmask port send send_program expect use_regex timeout start_cmd stop_cmd",
 	}
-	inner = map[string][]string{"": {"virtual", "failover"}, "virtual": {"server"}}
+	nestedKinds = map[string][]string{"": {"virtual", "failover"}, "virtual": {"server"}}
 )
 
 // parse reads a file into blocks. It marks each valid line as not needed; the translator later marks those that it uses.
 func parse(f importer.File, report *importer.Report) (*block, error) {
 	open := []*block{{values: map[string]value{}}}
 	var errs []error
-	broken := func(at importer.Place, format string, args ...any) {
+	syntaxError := func(at importer.Place, format string, args ...any) {
 		report.Unsupported(at, format, args...)
 		errs = append(errs, fmt.Errorf("%s: %s", at, fmt.Sprintf(format, args...)))
 	}
 	for i, line := range f.Lines() {
-		at, in := importer.Place{File: f.Name, Line: i + 1}, open[len(open)-1]
+		at, current := importer.Place{File: f.Name, Line: i + 1}, open[len(open)-1]
 		line = strings.TrimSpace(importer.Uncommented(line, "#"))
 		key, text, isValue := strings.Cut(line, "=")
 		head := strings.Fields(strings.TrimSuffix(line, "{"))
 		switch {
-		case line == "", line == "{" && len(open) > 1 && len(in.values)+len(in.blocks) == 0:
+		case line == "", line == "{" && len(open) > 1 && len(current.values)+len(current.blocks) == 0: // { on its own line
 			report.Comment(at)
 		case line == "}" && len(open) > 1:
 			report.Comment(at)
 			open = open[:len(open)-1]
 		case isValue:
-			in.take(report, strings.TrimSpace(key), value{at, unquoted(strings.TrimSpace(text))})
-		case len(head) > 0 && slices.Contains(inner[in.kind], head[0]):
+			current.take(report, strings.TrimSpace(key), value{at, unquoted(strings.TrimSpace(text))})
+		case len(head) > 0 && slices.Contains(nestedKinds[current.kind], head[0]):
 			report.Needless(at, "")
 			b := &block{kind: head[0], name: strings.Join(head[1:], " "), at: at, values: map[string]value{}}
-			in.blocks, open = append(in.blocks, b), append(open, b)
+			current.blocks, open = append(current.blocks, b), append(open, b)
 		default:
-			broken(at, "expected KEY = VALUE, or the start or end of a block; check the braces above this line")
+			syntaxError(at, "expected KEY = VALUE, or the start or end of a block; check the braces above this line")
 		}
 	}
 	for _, b := range open[1:] {
-		broken(b.at, "%s %s is not closed; add a line with }", b.kind, b.name)
+		syntaxError(b.at, "%s %s is not closed; add a line with }", b.kind, b.name)
 	}
 	return open[0], errors.Join(errs...)
 }
@@ -111,8 +111,8 @@ func (b *block) leaveOut(mark func(importer.Place, string, ...any), why string) 
 }
 
 // active returns the enabled blocks of a kind, and reports all others as not needed.
-func (t *translator) active(in *block, kind string) (on []*block) {
-	for _, b := range in.blocks {
+func (t *translator) active(parent *block, kind string) (enabled []*block) {
+	for _, b := range parent.blocks {
 		switch {
 		case b.kind != kind:
 			b.leaveOut(t.report.Needless, "this block is left out, because the file's \"service\" setting (lvs or fos) disables it; Piranha ignored it too")
@@ -120,10 +120,10 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 			b.leaveOut(t.report.Needless, "this block is disabled; set active = 1 to import it")
 		default:
 			t.report.Taken(b.values["active"].at)
-			on = append(on, b)
+			enabled = append(enabled, b)
 		}
 	}
-	return on
+	return enabled
 }
 
 // number parses a value between least and most. It returns fallback for an absent or invalid one, and reports the latter.

@@ -18,7 +18,7 @@ import (
 // Source is the input of [Import].
 type Source struct {
 	File importer.File
-	// Primary and Backup are the cluster's names of the two machines, which the file knows by address; "" is unknown.
+	// Primary and Backup are the node names of the two machines, or "" if the user gave none. lvs.cf has only their addresses.
 	Primary, Backup string
 	// Names finds the addresses of names in the file.
 	Names importer.Resolver
@@ -37,11 +37,12 @@ func Import(src Source) importer.Result {
 	var err error
 	t.top, err = parse(t.report.Add(src.File, "#"), t.report)
 	mode := t.top.values["service"]
-	switch t.report.Taken(mode.at); mode.text {
+	t.report.Taken(mode.at)
+	switch mode.text {
 	case "", "lvs":
-		t.balance()
+		t.importLVS()
 	case "fos":
-		t.failOver()
+		t.importFOS()
 	default:
 		t.report.Unsupported(mode.at, "%q is not a service type: use lvs or fos", mode.text)
 	}
@@ -59,8 +60,8 @@ type translator struct {
 	report *importer.Report
 	config importer.Config
 
-	members []string                      // of the group, in the order of their start
-	held    map[netip.Addr]importer.Place // the addresses among them
+	members []string                      // the IDs of the group's members, in start order
+	held    map[netip.Addr]importer.Place // the line that first defined each virtual IP
 }
 
 // The stickiness outweighs the preference, because Piranha did not fail back when the primary returned.
@@ -89,7 +90,7 @@ func (t *translator) machines() []string {
 		return nil
 	case t.src.Backup != "":
 		return []string{t.src.Primary, t.src.Backup}
-	case backup.isSet() && t.top.values["backup_active"].text != "0":
+	case backup.isSet() && t.top.values["backup_active"].text != "0": // there is a backup, but its name is unknown
 		return nil
 	}
 	return []string{t.src.Primary}

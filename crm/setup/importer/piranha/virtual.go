@@ -16,8 +16,8 @@ import (
 // maxSeconds is the longest duration that the file may specify.
 const maxSeconds = 31 * 24 * 60 * 60
 
-// balance imports a file with "service = lvs".
-func (t *translator) balance() {
+// importLVS imports a file with "service = lvs".
+func (t *translator) importLVS() {
 	forward, known := t.forward()
 	d := importer.Director{Timeouts: t.timeouts(), Sync: t.sync()}
 	var all []*virtual
@@ -51,7 +51,8 @@ func (t *translator) balance() {
 			t.addAddress(v.block.name+"-vip", v.vip, v.block.values["address"], v.block.values["vip_nmask"])
 		}
 	}
-	if group := t.group(importer.TakeAddresses()); promotable {
+	group := t.group(importer.TakeAddresses())
+	if promotable {
 		t.config.Follow(group, id)
 		t.confine(id)
 	}
@@ -110,32 +111,31 @@ func (t *translator) sync() importer.Sync {
 // virtual is a virtual server as a service of the director.
 type virtual struct {
 	importer.Service
-	block *block
-	vip   netip.Addr
-	port  uint16
-	// marked services are known by a firewall mark; their packets keep their ports.
-	marked bool
-	nat    bool
+	block  *block
+	vip    netip.Addr
+	port   uint16
+	marked bool // the service is selected by a firewall mark, so its packets keep their ports
+	nat    bool // the forwarding method is NAT
 }
 
 // virtual translates a virtual block, with its real servers and its sorry server.
 func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) {
-	get := b.values
+	values := b.values
 	v := &virtual{block: b, Service: importer.Service{At: b.at}, nat: forward.Text == "forward=masq"}
 	var err error
-	if v.vip, err = t.address(get["address"]); err != nil {
+	if v.vip, err = t.address(values["address"]); err != nil {
 		return nil, err
 	}
-	if v.port, err = importer.Port(cmp.Or(get["port"].text, "80")); err != nil {
+	if v.port, err = importer.Port(cmp.Or(values["port"].text, "80")); err != nil {
 		return nil, err
 	}
-	protocol := strings.ToLower(cmp.Or(get["protocol"].text, "tcp"))
+	protocol := strings.ToLower(cmp.Or(values["protocol"].text, "tcp"))
 	if protocol != "tcp" && protocol != "udp" {
 		return nil, fmt.Errorf("%q is not a protocol: use tcp or udp", protocol)
 	}
 	key := importer.Word{At: b.at, Text: protocol + " " + netip.AddrPortFrom(v.vip, v.port).String()}
-	if mark := t.number(get["fwmark"], 0, 0, math.MaxInt32); mark > 0 {
-		v.marked, key = true, importer.Word{At: get["fwmark"].at, Text: fmt.Sprintf("fwmark %d", mark)}
+	if mark := t.number(values["fwmark"], 0, 0, math.MaxInt32); mark > 0 {
+		v.marked, key = true, importer.Word{At: values["fwmark"].at, Text: fmt.Sprintf("fwmark %d", mark)}
 		if v.vip.Is6() {
 			key.Text += " family=ipv6"
 		}
@@ -146,14 +146,14 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 	if forward.At == (importer.Place{}) {
 		t.report.Changed(b.at, "the file has no \"network\" setting, so NAT is used")
 	}
-	head := importer.Statement{{At: b.at, Text: "virtual"}, key, {At: b.at, Text: forward.Text}, silent(get["port"]), silent(get["protocol"])}
+	head := importer.Statement{{At: b.at, Text: "virtual"}, key, {At: b.at, Text: forward.Text}, silent(values["port"]), silent(values["protocol"])}
 	v.Lines = []importer.Statement{append(head, t.options(b)...)}
 	for _, s := range t.active(b, "server") {
 		if err := t.server(v, s, protocol); err != nil {
 			s.leaveOut(t.report.Unsupported, err.Error())
 		}
 	}
-	if sorry := get["sorry_server"]; sorry.isSet() {
+	if sorry := values["sorry_server"]; sorry.isSet() {
 		if ip, err := t.address(sorry); err != nil {
 			t.report.Unsupported(sorry.at, "%v", err)
 		} else {
@@ -167,25 +167,25 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 func silent(v value) importer.Word { return importer.Word{At: v.at, Text: "-", Silent: true} }
 
 func (t *translator) options(b *block) (words importer.Statement) {
-	get := b.values
+	values := b.values
 	add := func(from value, name, text string) {
 		words = append(words, importer.Word{At: from.at, Text: importer.Option(name, text)})
 	}
-	add(get["scheduler"], "scheduler", cmp.Or(get["scheduler"].text, "wlc"))
-	if n := t.number(get["persistent"], 0, 0, maxSeconds); n > 0 {
-		add(get["persistent"], "persistent", fmt.Sprint(n))
+	add(values["scheduler"], "scheduler", cmp.Or(values["scheduler"].text, "wlc"))
+	if n := t.number(values["persistent"], 0, 0, maxSeconds); n > 0 {
+		add(values["persistent"], "persistent", fmt.Sprint(n))
 	}
-	if mask := get["pmask"]; mask.isSet() {
+	if mask := values["pmask"]; mask.isSet() {
 		add(mask, "netmask", mask.text)
 	}
-	if quiesce := get["quiesce_server"]; t.on(quiesce) {
+	if quiesce := values["quiesce_server"]; t.on(quiesce) {
 		add(quiesce, "on-failure", "inhibit")
 		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a recovered server gets flooded with connections")
 	}
-	if load := get["load_monitor"]; load.isSet() && load.text != "none" {
+	if load := values["load_monitor"]; load.isSet() && load.text != "none" {
 		t.report.Unsupported(load.at, "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight")
 	}
-	// nanny takes the last server out too when its check fails.
+	// Piranha removes even the last real server when its check fails, so the director's panic mode is switched off.
 	return append(words, importer.Word{At: b.at, Text: "panic=off"})
 }
 
@@ -199,31 +199,31 @@ func (v *virtual) target(ip netip.Addr, port uint16) string {
 
 // server adds a real server with its check.
 func (t *translator) server(v *virtual, b *block, protocol string) error {
-	get := b.values
-	ip, err := t.address(get["address"])
+	values := b.values
+	ip, err := t.address(values["address"])
 	if err != nil {
 		return err
 	}
-	checked, err := importer.Port(cmp.Or(get["port"].text, "0"))
+	checkPort, err := importer.Port(cmp.Or(values["port"].text, "0"))
 	if err != nil {
 		return err
 	}
-	checked = cmp.Or(checked, v.port)
-	port := checked
+	checkPort = cmp.Or(checkPort, v.port)
+	port := checkPort
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because only a NAT service that has no firewall mark can change the port. Health checks go to port %d", checked)
+		t.report.Changed(values["port"].at, "connections are forwarded to their original port, because only a NAT service that has no firewall mark can change the port. Health checks go to port %d", checkPort)
 	}
-	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
+	weight := t.number(values["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{
-		{At: b.at, Text: "real"}, {At: get["address"].at, Text: v.target(ip, port)}, silent(get["port"]),
-		{At: get["weight"].at, Text: fmt.Sprintf("weight=%d", weight), Silent: weight == 1},
-	}, t.check(v.block, protocol, checked, v.marked || checked != port))
+		{At: b.at, Text: "real"}, {At: values["address"].at, Text: v.target(ip, port)}, silent(values["port"]),
+		{At: values["weight"].at, Text: fmt.Sprintf("weight=%d", weight), Silent: weight == 1},
+	}, t.check(v.block, protocol, checkPort, v.marked || checkPort != port))
 	return nil
 }
 
 // mergeByMark merges v into an earlier service with the same firewall mark, if there is one. That is how Piranha kept a
-// client's HTTP and HTTPS on one machine. A server of both must pass the checks of both.
+// client's HTTP and HTTPS on one machine. A real server that is in both services must pass both checks.
 func (t *translator) mergeByMark(d *importer.Director, v *virtual) bool {
 	i := slices.IndexFunc(d.Services, func(s importer.Service) bool { return s.Name() == v.Name() })
 	if i < 0 || !v.marked {
@@ -231,7 +231,7 @@ func (t *translator) mergeByMark(d *importer.Director, v *virtual) bool {
 	}
 	first := &d.Services[i]
 	t.report.Changed(v.At, "this virtual server has the same firewall mark as the one at %s, so the two become one service; each real server must pass the health checks of both virtual servers", first.At)
-	same := func(l, kept importer.Statement) {
+	reportDifferences := func(l, kept importer.Statement) {
 		for _, w := range l {
 			if w.Silent || slices.ContainsFunc(kept, func(k importer.Word) bool { return k.Text == w.Text }) {
 				t.report.Taken(w.At)
@@ -240,11 +240,11 @@ func (t *translator) mergeByMark(d *importer.Director, v *virtual) bool {
 			}
 		}
 	}
-	same(v.Lines[0], first.Lines[0])
+	reportDifferences(v.Lines[0], first.Lines[0])
 	for n := 1; n < len(v.Lines); n++ {
 		l := v.Lines[n]
 		lines := []importer.Statement{l}
-		if l[0].Text == "real" {
+		if l[0].Text == "real" { // the next statement is this server's check
 			n++
 			lines = append(lines, v.Lines[n])
 		}
@@ -255,7 +255,7 @@ func (t *translator) mergeByMark(d *importer.Director, v *virtual) bool {
 			first.Lines = append(first.Lines, lines...)
 			continue
 		}
-		same(l, first.Lines[j])
+		reportDifferences(l, first.Lines[j])
 		first.Lines = slices.Insert(first.Lines, j+1, lines[1:]...)
 	}
 	return true

@@ -19,17 +19,17 @@ type plugin struct {
 	translate func(*translation)
 }
 
-const login = "ip username password"
+const loginParams = "ip username password"
 
 var plugins = map[string]plugin{
 	"external/ipmi":          {"fence_ipmilan", "hostname ipaddr userid passwd interface", "pcmk_host_list ip", ipmitool},
 	"ipmilan":                {"fence_ipmilan", "hostname ipaddr port auth priv login password reset_method", "pcmk_host_list ip", ipmilan},
-	"external/riloe":         {"fence_ilo", riloeOrder, "pcmk_host_list " + login, riloe},
-	"external/ibmrsa-telnet": {"fence_rsa", "nodename ip_address username password", "pcmk_host_list " + login, rsa},
+	"external/riloe":         {"fence_ilo", riloeOrder, "pcmk_host_list " + loginParams, riloe},
+	"external/ibmrsa-telnet": {"fence_rsa", "nodename ip_address username password", "pcmk_host_list " + loginParams, rsa},
 	"external/libvirt":       {"fence_virsh", "hostlist hypervisor_uri reset_method", "ip identity_file", libvirt},
-	"external/vcenter":       {"fence_vmware_soap", vcenterOrder, login, vcenter},
+	"external/vcenter":       {"fence_vmware_soap", vcenterOrder, loginParams, vcenter},
 	"external/sbd":           {resources.FenceSBD, "sbd_device crashdump timeout_bypass", "devices", sbd},
-	"apcmaster":              {"fence_apc", "ipaddr login password", login, powerStrip},
+	"apcmaster":              {"fence_apc", "ipaddr login password", loginParams, powerStrip},
 	"apcmastersnmp":          {"fence_apc_snmp", "ipaddr port community", "ip", powerStrip},
 	"external/rackpdu":       {"fence_apc_snmp", "hostlist pduip community", "ip", rackPDU},
 	"wti_nps":                {"fence_wti", "ipaddr password", "ip password", powerStrip},
@@ -58,7 +58,7 @@ func ipmitool(t *translation) {
 
 func ipmilan(t *translation) {
 	t.rename("hostname", "pcmk_host_list")
-	t.network()
+	t.commonParams()
 	t.set("lanplus", "0")
 	if auth, ok := map[string]string{"none": "none", "straight": "password", "md5": "md5"}[t.old["auth"]]; ok {
 		t.take("auth")
@@ -69,8 +69,8 @@ func ipmilan(t *translation) {
 	}
 }
 
-// network translates the names that the compiled plugins share.
-func (t *translation) network() {
+// commonParams translates the parameter names that the compiled plugins (those outside external/) share.
+func (t *translation) commonParams() {
 	t.rename("ipaddr", "ip")
 	t.rename("port", "ipport")
 	t.rename("login", "username")
@@ -95,7 +95,7 @@ func rsa(t *translation) {
 }
 
 func powerStrip(t *translation) {
-	t.network()
+	t.commonParams()
 	t.note("the plugin found the outlets by their names: if the agent does not, set pcmk_host_map to their numbers")
 }
 
@@ -108,10 +108,10 @@ func rackPDU(t *translation) {
 }
 
 func libvirt(t *translation) {
-	t.machines(strings.Fields(strings.ReplaceAll(t.take("hostlist"), ",", " ")), ":")
+	t.hostMap(strings.Fields(strings.ReplaceAll(t.take("hostlist"), ",", " ")), ":")
 	uri, err := url.Parse(t.take("hypervisor_uri"))
 	if err != nil {
-		uri = &url.URL{} // what the agent needs of it is reported as missing
+		uri = &url.URL{} // Translate then reports the parameter ip as missing
 	}
 	user := cmp.Or(uri.User.Username(), "root")
 	t.set("ip", uri.Hostname())
@@ -134,7 +134,7 @@ func libvirt(t *translation) {
 }
 
 func vcenter(t *translation) {
-	t.machines(strings.Split(t.take("HOSTLIST"), ";"), "=")
+	t.hostMap(strings.Split(t.take("HOSTLIST"), ";"), "=")
 	t.rename("VI_SERVER", "ip")
 	t.rename("VI_PORTNUMBER", "ipport")
 	if t.take("VI_PROTOCOL") != "http" {
@@ -147,8 +147,8 @@ func vcenter(t *translation) {
 	t.note("fence_vmware_soap cannot read the credential store VI_CREDSTORE")
 }
 
-// machines sets pcmk_host_map from entries that are NODE, or NODE, the separator and the name of its virtual machine.
-func (t *translation) machines(entries []string, separator string) {
+// hostMap sets pcmk_host_map from entries such as "node1" or "node1:vm1", which map a node to its virtual machine.
+func (t *translation) hostMap(entries []string, separator string) {
 	var pairs []string
 	for _, entry := range entries {
 		node, machine, _ := strings.Cut(strings.TrimSpace(entry), separator)

@@ -49,7 +49,7 @@ func Translate(kind string, params map[string]string) (Device, error) {
 		}
 	}
 	if strings.Contains(p.needs, "pcmk_host_list") && t.index("pcmk_host_list") < 0 {
-		t.set("pcmk_host_check", "static-list") // else the agent would reset its one machine in the name of any node
+		t.set("pcmk_host_check", "static-list") // otherwise a request to fence any node would reset this device's machine
 	}
 	if t.index("password") >= 0 || t.index("community") >= 0 {
 		t.note("members of the haclient group can read the password in the CIB: store it as a secret instead (crm resource secret)")
@@ -83,7 +83,7 @@ func (t *translation) set(name, value string) {
 	}
 }
 
-func (t *translation) rename(old, name string) { t.set(name, t.take(old)) }
+func (t *translation) rename(pluginParam, agentParam string) { t.set(agentParam, t.take(pluginParam)) }
 
 func (t *translation) note(text string) { t.Notes = append(t.Notes, text) }
 
@@ -91,7 +91,7 @@ func (t *translation) note(text string) { t.Notes = append(t.Notes, text) }
 func (t *translation) keepRest() {
 	for _, name := range slices.Sorted(maps.Keys(t.old)) {
 		switch {
-		case name == "pcmk_host_check" && t.index("pcmk_host_list") >= 0: // the plugin could list its host; the agent cannot
+		case name == "pcmk_host_check" && t.index("pcmk_host_list") >= 0: // dropped: the agent cannot list its hosts
 		case strings.HasPrefix(name, "pcmk_"), name == "stonith-timeout", name == "priority", name == "provides":
 			t.rename(name, name)
 		default:

@@ -9,7 +9,7 @@ import (
 
 // This file reads a plugin's parameters as Heartbeat 1 wrote them.
 
-// setting is a line NAME=VALUE or NAME VALUE.
+// setting matches a line NAME=VALUE or NAME VALUE.
 var setting = regexp.MustCompile(`^(\w+)(?:\s*=\s*|\s+)(.*)$`)
 
 // FromWords returns the parameters of a stonith_host line, which are either NAME=VALUE or positional.
@@ -32,7 +32,7 @@ func FromWords(kind string, words []string) (map[string]string, error) {
 	return params, nil
 }
 
-// FromFile reads the file of a stonith line: the values in their order, or one setting on each line.
+// FromFile parses the parameter file that "stonith TYPE FILE" in ha.cf names. It has positional values, or named settings.
 func FromFile(kind, text string) (map[string]string, error) {
 	var lines, words []string
 	for line := range strings.Lines(text) {

@@ -16,7 +16,7 @@ import (
 	"systole/crm/effective"
 )
 
-// Of returns the lines to print. nodes are added to those in conf; with fewer than two, a pair is assumed.
+// Of returns the prediction for conf as lines to print. nodes are added to those in conf; placeholders make up at least two.
 func Of(conf *cib.Element, nodes []string, now time.Time) []string {
 	root := cib.Empty().Root().WithChildren(withNodes(conf, nodes), cib.New("status"))
 	v := effective.Read(change.SetProperty(root, "maintenance-mode", "false", now), now)
@@ -59,13 +59,14 @@ func outcomes(v *effective.View) (lines []string) {
 }
 
 func outcome(v *effective.View, s forecast.Service) string {
-	seconds := (s.Wait() + time.Second - 1) / time.Second
+	seconds := (s.Wait() + time.Second - 1) / time.Second // rounded up
 	o := v.Options()
+	// Without fencing or a deadline, data is taken over only after the lost node has had time to stop its resources.
 	waitsForStops := len(v.Config.Nodes) > 2 || pair.Read(o).Takeover == pair.Everything && o.TakeoverDeadline() == 0
 	switch {
 	case s.Cause.Reason == forecast.Policy:
 		return fmt.Sprintf("no takeover (%v). %s", s.Cause, s.Cause.Remedy())
-	case s.Verdict != forecast.Ready && s.To != "":
+	case s.Verdict != forecast.Ready && s.To != "": // a node could run the service, but may not take it yet
 		return fmt.Sprintf(`the takeover waits for "stonith_admin --confirm" (%v)`, s.Cause)
 	case s.Verdict != forecast.Ready:
 		return fmt.Sprintf("no takeover (%v)", s.Cause)
