@@ -11,13 +11,10 @@ import (
 // Explanation describes why a resource was given its node, and what will happen to it.
 type Explanation struct {
 	Resource string
-	// Node and Role are the planned node ("" for none) and role.
-	Node string
-	Role status.Role
-	// Why says in one sentence what decided: why this node, or why none.
-	Why string
-	// RoleWhy says what decided about the role last; "" if nothing special did.
-	RoleWhy string
+	Node     string // the planned node; "" for none
+	Role     status.Role
+	Why      string // one sentence on why this node was chosen, or why none was
+	RoleWhy  string // what has limited the role, such as target-role; "" if nothing has
 	// Nodes are in order of name.
 	Nodes []NodeExplanation
 	// Actions are those that are needed, in order of creation.
@@ -84,7 +81,7 @@ func (x Explainer) explain(r *status.Resource) Explanation {
 	return e
 }
 
-// because names an action's causes, back to the first.
+// because returns a description of each action in the chain that led to a, nearest first.
 func (x Explainer) because(a *Action) (out []string) {
 	for _, c := range x.Causes(a) {
 		subject := c.Key
@@ -127,10 +124,13 @@ func (r *Result) Obstacle(c Change) string {
 
 // Causes returns the chain of actions that led to a, nearest first. It stops if the chain forms a cycle.
 func (r *Result) Causes(a *Action) (out []*Action) {
-	for seen := map[*Action]bool{a: true}; a.Cause != 0; seen[a] = true {
-		if a = &r.Plan.Actions[a.Cause-1]; seen[a] {
+	seen := map[*Action]bool{a: true}
+	for a.Cause != 0 {
+		a = &r.Plan.Actions[a.Cause-1]
+		if seen[a] {
 			break
 		}
+		seen[a] = true
 		out = append(out, a)
 	}
 	return out

@@ -21,7 +21,7 @@ type (
 	ScoreRecord = placement.ScoreRecord
 	// CapacityRecord is one line of crm_simulate -U.
 	CapacityRecord = placement.CapacityRecord
-	// Action is one action considered.
+	// Action is an action that the planner has considered. It happens only if InGraph is true.
 	Action = actions.Action
 	// Change is one line of the transition summary.
 	Change = actions.Change
@@ -40,7 +40,7 @@ type Options struct {
 	PlanOnly bool
 	// Memory makes runs for CIBs that hardly differ faster, see [status.Memory]; may be nil.
 	Memory *status.Memory
-	// Others share the cluster and are not in the CIB, see [placement.Options].
+	// Others represents resources that share the cluster's nodes but were left out of the CIB; may be nil.
 	Others placement.Others
 }
 
@@ -58,9 +58,10 @@ func Schedule(root *cib.Element, now time.Time, options Options) *Result {
 
 // ScheduleStatus is [Schedule] for a CIB already read.
 func ScheduleStatus(s *status.Status, options Options) *Result {
-	places := placement.Place(s, placement.Options{Memory: options.Memory, Others: options.Others})
-	done := actions.Make(actions.Input{Status: s, Placement: places, Memory: options.Memory, Sanitized: options.Sanitized, PlanOnly: options.PlanOnly, TransitionID: options.TransitionID})
-	return &Result{Status: s, Placement: places, Result: done}
+	placed := placement.Place(s, placement.Options{Memory: options.Memory, Others: options.Others})
+	plan := actions.Make(actions.Input{Status: s, Placement: placed, Memory: options.Memory,
+		Sanitized: options.Sanitized, PlanOnly: options.PlanOnly, TransitionID: options.TransitionID})
+	return &Result{Status: s, Placement: placed, Result: plan}
 }
 
 // Goes returns, indexed by ResID, the node on which each resource will really run. Unlike Placement.Node, it has NoNode

@@ -30,8 +30,7 @@ func (r Round) Idle() bool {
 	return !slices.ContainsFunc(r.Steps, func(s Step) bool { return !strings.HasPrefix(s.Action.Task, "load_stopped") })
 }
 
-// Settle runs rounds until a plan has nothing to do, at most limit of them, and returns
-// them. The last one is idle when the cluster came to rest.
+// Settle repeats Run until a plan has nothing to do, at most limit times. The last round is idle if the cluster became stable.
 func Settle(root *cib.Element, now time.Time, limit int) []Round {
 	var rounds []Round
 	for range limit {

@@ -34,8 +34,7 @@ type Execution struct {
 
 // ExecuteOptions control [Execute].
 type ExecuteOptions struct {
-	// At is stamped on results; it should not be before the times in the CIB, because
-	// the newest result of an operation counts.
+	// At is the time recorded in results. It should not precede the times in the CIB, because the newest result wins.
 	At time.Time
 	// Fail are the operations that shall fail when the transition comes to them.
 	Fail []OpSpec
@@ -58,11 +57,11 @@ func Execute(root *cib.Element, g *transition.Graph, o ExecuteOptions) Execution
 			again = true
 			step := w.perform(a, names.of(a), o.Fail)
 			steps = append(steps, step)
+			result := transition.Succeeded
 			if step.Failed {
-				run.Confirm(a.ID, transition.ActionFailed)
-			} else {
-				run.Confirm(a.ID, transition.Succeeded)
+				result = transition.ActionFailed
 			}
+			run.Confirm(a.ID, result)
 		}
 	}
 	done := Execution{Steps: steps, CIB: w.finish(), State: run.State()}
@@ -124,8 +123,8 @@ func (w *mutableCIB) perform(a *transition.Action, name string, fail []OpSpec) S
 	return Step{Action: a, Resource: name}
 }
 
-// operate simulates an agent's operation. It records the result under name if the node's history has that, else under the
-// graph's.
+// operate simulates an agent's operation. It records the result under name if the node's history has such an entry, and otherwise
+// under the resource id in the graph.
 func (w *mutableCIB) operate(a *transition.Action, name string, fail []OpSpec) Step {
 	step := Step{Action: a, Resource: name}
 	s := w.node(a.Node, a.NodeID)
@@ -136,23 +135,23 @@ func (w *mutableCIB) operate(a *transition.Action, name string, fail []OpSpec) S
 	if s.known(name) {
 		id = name
 	}
-	like := cib.New("lrm_resource", "id", id, "class", a.Resource.Class)
+	emptyEntry := cib.New("lrm_resource", "id", id, "class", a.Resource.Class)
 	if a.Resource.Provider != "" {
-		like = like.With("provider", a.Resource.Provider)
+		emptyEntry = emptyEntry.With("provider", a.Resource.Provider)
 	}
-	like = like.With("type", a.Resource.Type)
+	emptyEntry = emptyEntry.With("type", a.Resource.Type)
 	switch a.Task {
 	case transition.TaskDelete:
 		s.remove(id)
 		return step
 	case transition.TaskCancel:
 		if s.known(id) {
-			s.put(dropOp(s.resource(like), a.Key))
+			s.put(dropOp(s.resource(emptyEntry), a.Key))
 		}
 		return step
 	}
 	o := outcome{
-		resource: like,
+		resource: emptyEntry,
 		task:     a.Task,
 		interval: a.Interval(),
 		rc:       a.TargetRC(),
@@ -183,7 +182,7 @@ func requestedFailure(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
 	return OpSpec{}, false
 }
 
-// fence takes a node down, or (action "on") records that it may take part again.
+// fence marks a node as down and clears its history. For an unfencing (action "on"), it only sets the node's attributes.
 func (w *mutableCIB) fence(a *transition.Action) {
 	s := w.node(a.Node, a.NodeID)
 	if s == nil {

@@ -3,6 +3,7 @@ package simulate
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,7 +83,7 @@ func (w *mutableCIB) setProperty(name, value string) {
 	conf := cmp.Or(w.root.Child("configuration"), cib.New("configuration"))
 	section := cmp.Or(conf.Child("crm_config"), cib.New("crm_config"))
 	set := cmp.Or(section.Child("cluster_property_set"), cib.New("cluster_property_set", "id", "cib-bootstrap-options"))
-	pairs := append([]*cib.Element(nil), set.Children()...)
+	pairs := slices.Clone(set.Children())
 	found := false
 	for i, p := range pairs {
 		if p.Get("name") == name {
@@ -96,7 +97,7 @@ func (w *mutableCIB) setProperty(name, value string) {
 }
 
 func (w *mutableCIB) changeNode(c Change) ([]Note, error) {
-	words := map[ChangeKind][2]string{
+	note := map[ChangeKind]struct{ text, action string }{
 		NodeUp:   {"Bringing node " + c.Value + " online", "Online"},
 		NodeDown: {"Taking node " + c.Value + " offline", "Offline"},
 		NodeFail: {"Failing node " + c.Value, "Failing"},
@@ -115,11 +116,11 @@ func (w *mutableCIB) changeNode(c Change) ([]Note, error) {
 		s.set("in_ccm", "false", "crmd", "online", "join", "member", "expected", "member")
 	}
 	s.set("crm-debug-origin", origin)
-	return []Note{{words[0], cib.New("modify_node", "action", words[1], "node", c.Value)}}, nil
+	return []Note{{note.text, cib.New("modify_node", "action", note.action, "node", c.Value)}}, nil
 }
 
 func (w *mutableCIB) changeTicket(c Change) []Note {
-	how := map[ChangeKind]struct{ text, action, attr, value string }{
+	edit := map[ChangeKind]struct{ text, action, attr, value string }{
 		TicketGrant:    {"Granting ticket " + c.Value, "Granting", "granted", "true"},
 		TicketRevoke:   {"Revoking ticket " + c.Value, "Revoking", "granted", "false"},
 		TicketStandby:  {"Making ticket " + c.Value + " standby", "Standby", "standby", "true"},
@@ -132,15 +133,15 @@ func (w *mutableCIB) changeTicket(c Change) []Note {
 			tickets, at = e, i
 		}
 	}
-	states := append([]*cib.Element(nil), tickets.Children()...)
+	states := slices.Clone(tickets.Children())
 	found := false
 	for i, t := range states {
 		if t.ID() == c.Value {
-			states[i], found = t.With(how.attr, how.value), true
+			states[i], found = t.With(edit.attr, edit.value), true
 		}
 	}
 	if !found {
-		states = append(states, cib.New("ticket_state", "id", c.Value, how.attr, how.value))
+		states = append(states, cib.New("ticket_state", "id", c.Value, edit.attr, edit.value))
 	}
 	tickets = tickets.WithChildren(states...)
 	if at < 0 {
@@ -148,7 +149,7 @@ func (w *mutableCIB) changeTicket(c Change) []Note {
 	} else {
 		w.rest[at] = tickets
 	}
-	return []Note{{how.text, cib.New("modify_ticket", "action", how.action, "ticket", c.Value)}}
+	return []Note{{edit.text, cib.New("modify_ticket", "action", edit.action, "ticket", c.Value)}}
 }
 
 func (w *mutableCIB) injectOperation(text string) ([]Note, error) {
@@ -172,13 +173,13 @@ func (w *mutableCIB) injectOperation(text string) ([]Note, error) {
 			name = rsc.ID
 		}
 	}
-	like := cib.New("lrm_resource", "id", name, "class", rsc.Class)
+	emptyEntry := cib.New("lrm_resource", "id", name, "class", rsc.Class)
 	if rsc.Provider != "" {
-		like = like.With("provider", rsc.Provider)
+		emptyEntry = emptyEntry.With("provider", rsc.Provider)
 	}
 	notes = append(notes, w.countFailure(s, name, spec.Task, spec.Interval, spec.RC)...)
 	w.record(s, outcome{
-		resource: like.With("type", rsc.Type),
+		resource: emptyEntry.With("type", rsc.Type),
 		task:     spec.Task,
 		interval: spec.Interval,
 		rc:       spec.RC,
@@ -199,8 +200,8 @@ func baseName(id string) string {
 	return id
 }
 
-// countFailure raises a fail count, as the cluster does for an unexpected result. A probe
-// that finds nothing is no failure.
+// countFailure raises a fail count, as the cluster does after an unexpected result. "Not running" counts only for a recurring
+// operation.
 func (w *mutableCIB) countFailure(s *nodeState, rsc, task string, interval time.Duration, rc resources.Code) []Note {
 	if rc == resources.OK || rc == resources.NotRunning && interval == 0 {
 		return nil

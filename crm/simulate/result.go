@@ -13,24 +13,23 @@ import (
 
 // outcome is what came of one operation, about to be written to a node's history.
 type outcome struct {
-	resource *cib.Element // lrm_resource to take or to make: id, class, provider, type
+	resource *cib.Element // an empty lrm_resource, which is used if the node has no history of the resource yet
 	task     string
 	interval time.Duration
 	rc       resources.Code
-	target   resources.Code
+	target   resources.Code // the expected exit code
 	reason   string
-	notify   string // "post_notify_start": the id of a notification tells them apart
-	source   string // ends of a migration
+	notify   string // for a notification, the part of its entry's id such as "post_notify_start"
+	source   string // source and dest are the nodes of a live migration
 	dest     string
 	digest   string
 }
 
-// record writes a result as the cluster's own executors would: the newest one-shot
-// operation under RSC_last_0, migrations, notifications and recurring operations under their
-// own names, failures under RSC_last_failure_0.
+// record writes a result to a node's history as a real executor would: the latest one-shot operation as RSC_last_0, a failure as
+// RSC_last_failure_0, and migrations, notifications and recurring operations under ids of their own.
 func (w *mutableCIB) record(s *nodeState, o outcome) {
 	if o.rc == resources.OK && (o.task == string(resources.ActionReload) || o.task == string(resources.ActionReloadAgent)) {
-		o.task = string(resources.ActionStart) // a reload leaves what a start leaves
+		o.task = string(resources.ActionStart) // a successful reload is recorded as a start
 	}
 	r := s.resource(o.resource)
 	rsc := r.ID()

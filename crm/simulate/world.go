@@ -12,13 +12,14 @@ import (
 // origin is what entries written by a simulation carry as crm-debug-origin.
 const origin = "crm_simulate"
 
-// mutableCIB is a CIB under simulation. Its node states are unpacked, so that thousands of results need no copies of the whole.
+// mutableCIB is a CIB under simulation. CIB elements are immutable, so the node states are kept apart and reassembled by finish.
+// That avoids copying the document for each of thousands of results.
 type mutableCIB struct {
 	root    *cib.Element
 	states  []*nodeState
 	byName  map[string]*nodeState
 	rest    []*cib.Element // children of status that are no node_state: tickets
-	now     time.Time      // stamped on results
+	now     time.Time      // the time recorded in results
 	feature string
 
 	keepGuests bool // see [ExecuteOptions]
@@ -26,7 +27,7 @@ type mutableCIB struct {
 
 // nodeState is one node_state with its operation history taken apart.
 type nodeState struct {
-	element   *cib.Element   // with its children, of which the lrm is stale
+	element   *cib.Element   // the node_state; its lrm child is out of date until finish rebuilds it from history
 	history   []*cib.Element // lrm_resource entries
 	index     map[string]int // place in history by resource id
 	hasLRM    bool
@@ -151,12 +152,12 @@ func (s *nodeState) forget() {
 	s.history, s.index, s.hasLRM, s.untouched = nil, map[string]int{}, false, false
 }
 
-// resource returns a resource's history entry, made from like when there is none.
-func (s *nodeState) resource(like *cib.Element) *cib.Element {
-	if i, ok := s.index[like.ID()]; ok {
+// resource returns the history entry with the same id as emptyEntry, or emptyEntry itself if the node has none.
+func (s *nodeState) resource(emptyEntry *cib.Element) *cib.Element {
+	if i, ok := s.index[emptyEntry.ID()]; ok {
 		return s.history[i]
 	}
-	return like
+	return emptyEntry
 }
 
 func (s *nodeState) put(r *cib.Element) {

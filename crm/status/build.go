@@ -19,11 +19,11 @@ import (
 type builder struct {
 	*Status
 	ev            *Evaluator
-	guests        []*model.Resource // connections that guests imply, made last
+	guests        []*model.Resource // the implied connections to guest nodes, which are created after all other resources
 	shutdownLocks []shutdownLock    // shutdown locks found in the history
 }
 
-// make fills in nodes and resources as the configuration has them. Connections imply nodes, and guests imply connections.
+// make creates the configured nodes and resources, a node for each remote connection, and a connection for each guest node.
 func (m *builder) make() {
 	for _, n := range m.Config.Nodes {
 		m.configuredNode(n)
@@ -64,7 +64,7 @@ func (m *builder) node(id, name string, kind NodeKind) *Node {
 	return &m.Nodes[n]
 }
 
-// impliedNodes adds the remote node that a connection is, and the guest node that a resource says it is.
+// impliedNodes adds a remote node if r is a connection resource, or a guest node if r has the remote-node meta attribute.
 func (m *builder) impliedNodes(r *model.Resource) {
 	switch {
 	case r.Kind == model.Group:
@@ -86,7 +86,7 @@ func isConnection(r *model.Resource) bool {
 	return r.Class == "ocf" && r.Provider == "pacemaker" && r.Type == "remote"
 }
 
-// remoteNode returns the node of that name, made if nobody configured it.
+// remoteNode returns the node of that name and sets its kind. It creates the node if it is not configured.
 func (m *builder) remoteNode(name string, kind NodeKind) NodeID {
 	id, known := m.names.nodes[name]
 	if !known {
@@ -111,7 +111,7 @@ func (m *builder) resource(c *model.Resource, parent ResID, number string) ResID
 	if number != "" {
 		r.ID += ":" + number
 	}
-	m.describe(&r, inherited)
+	m.readProperties(&r, inherited)
 	if r.Promotable && unpromotable(c) {
 		m.problem("%s is ignored: it is promotable, but only OCF agents support promotion", c.ID)
 		return NoRes
@@ -156,7 +156,7 @@ func (m *builder) instance(clone ResID, number int) ResID {
 	return m.resource(m.Resources[clone].Clone.Member, clone, strconv.Itoa(number))
 }
 
-// meta returns the meta attributes in force for a resource in a parent, which may be nil.
+// meta returns the effective meta attributes of c, including those inherited from parent, which may be nil.
 func (m *builder) meta(c *model.Resource, parent *Resource) map[string]string {
 	if parent == nil {
 		return m.ev.Inherit(c, nil, nil)
@@ -164,8 +164,8 @@ func (m *builder) meta(c *model.Resource, parent *Resource) map[string]string {
 	return m.ev.Inherit(c, parent.Config, parent.Meta)
 }
 
-// describe reads a resource's properties out of its meta attributes.
-func (m *builder) describe(r *Resource, parent *Resource) {
+// readProperties reads a resource's properties out of its meta attributes.
+func (m *builder) readProperties(r *Resource, parent *Resource) {
 	meta, c := r.Meta, r.Config
 	r.Priority = int32(score.ParseOr(meta["priority"], 0))
 	r.Stickiness = int32(score.ParseOr(meta["resource-stickiness"], 0))
@@ -215,7 +215,7 @@ func (m *builder) describe(r *Resource, parent *Resource) {
 	}
 }
 
-// unpromotable reports whether a resource, or the one that a clone copies, has an agent without the notion of being promoted.
+// unpromotable reports whether a primitive, or the primitive in a clone, has a non-OCF agent, which cannot be promoted.
 func unpromotable(c *model.Resource) bool {
 	return c.Kind == model.Primitive && c.Class != "ocf" || c.Kind == model.Clone && unpromotable(c.Members[0])
 }
@@ -229,7 +229,7 @@ func (r *Resource) roleLimit() Role {
 	return RoleUnknown
 }
 
-// requirements are what has to hold before a resource may start elsewhere than it was.
+// requirements sets NeedsQuorum, NeedsFencing and NeedsUnfencing from the "requires" meta attribute, or from its default.
 func (m *builder) requirements(r *Resource) {
 	switch needs := strings.ToLower(r.Meta["requires"]); {
 	case needs == "nothing":
@@ -246,7 +246,7 @@ func (m *builder) requirements(r *Resource) {
 	}
 }
 
-// contain notes what a primitive lives in, as meta attribute container says, and the node that it connects to.
+// contain links a primitive to the resource named by its "container" meta attribute, and a connection to its remote node.
 func (m *builder) contain(r *Resource) {
 	if container, ok := m.names.resources[r.Meta["container"]]; ok && container != r.Index && r.Kind == model.Primitive {
 		r.Container = container

@@ -13,8 +13,7 @@ import (
 	"systole/crm/model"
 )
 
-// The folders and programs that containers share with their host. Other paths would change the digests of what runs, and
-// restart it.
+// These values are part of a container's parameters. Changing one would change the parameter digest, and restart the container.
 const (
 	remotePort   = "3121"
 	remoteDaemon = "/usr/sbin/pacemaker-remoted"
@@ -55,7 +54,7 @@ func (m *builder) bundle(id ResID) {
 	m.Resources[id].Children = slices.DeleteFunc(append(parts, b.Member), func(part ResID) bool { return part == NoRes })
 }
 
-// bundledClone returns the clone that runs what is bundled, an instance in each container.
+// bundledClone returns the implied clone of the bundled primitive. Each container runs one instance of it.
 func bundledClone(bundle *model.Resource, replicas int, b *BundleState) *model.Resource {
 	name := bundle.ID + "-clone"
 	values := []string{"ordered", "true", "clone-max", strconv.Itoa(replicas), "clone-node-max", strconv.Itoa(b.PerHost),
@@ -70,7 +69,7 @@ func bundledClone(bundle *model.Resource, replicas int, b *BundleState) *model.R
 	}
 }
 
-func (m *builder) replica(bundle ResID, i int, addresses []string, controlled bool) Replica {
+func (m *builder) replica(bundle ResID, i int, addresses []string, hasService bool) Replica {
 	c := m.Resources[bundle].Config
 	spec, b := c.Bundle, m.Resources[bundle].Bundle
 	name := c.ID + "-" + strconv.Itoa(i)
@@ -80,7 +79,7 @@ func (m *builder) replica(bundle ResID, i int, addresses []string, controlled bo
 
 	container := c.ID + "-" + spec.Engine + "-" + strconv.Itoa(i)
 	rep.Container = add(implied(container, "ocf", "heartbeat", spec.Engine,
-		pairs("instance_attributes", params, containerParams(spec, c.ID, i, addresses, controlled)...), monitor(container, "60s", "")))
+		pairs("instance_attributes", params, containerParams(spec, c.ID, i, addresses, hasService)...), monitor(container, "60s", "")))
 	m.Resources[rep.Container].ReplicaContainer = true
 
 	if len(addresses) > 0 {
@@ -93,7 +92,7 @@ func (m *builder) replica(bundle ResID, i int, addresses []string, controlled bo
 		rep.IP = add(implied(address, "ocf", "heartbeat", "IPaddr2",
 			pairs("instance_attributes", params, append(values, "cidr_netmask", cmp.Or(spec.HostNetmask, "32"))...), monitor(address, "60s", "")))
 	}
-	if !controlled {
+	if !hasService {
 		return rep
 	}
 
@@ -110,7 +109,7 @@ func (m *builder) replica(bundle ResID, i int, addresses []string, controlled bo
 		rep.Member = members[i]
 		member := &m.Resources[rep.Member]
 		member.ExternalIP = rep.IPAddr
-		m.Resources[rep.Container].Utilization, member.Utilization = member.Utilization, nil // the container needs it for them
+		m.Resources[rep.Container].Utilization, member.Utilization = member.Utilization, nil // the container uses the host's capacity
 	}
 	return rep
 }
@@ -146,7 +145,7 @@ func pairs(tag, id string, values ...string) *cib.Element {
 }
 
 // containerParams returns the parameters of a replica's container. They must match Pacemaker's byte for byte, for the digest.
-func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []string, controlled bool) []string {
+func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []string, hasService bool) []string {
 	name := bundle + "-" + strconv.Itoa(i)
 	port := cmp.Or(spec.ControlPort, remotePort)
 	var run strings.Builder
@@ -155,10 +154,10 @@ func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []s
 	if spec.Engine == "docker" {
 		option("--restart=no")
 	}
-	outside := ""
+	hostPrefix := ""
 	if len(addresses) > 0 {
 		option("-h %s", name)
-		outside = addresses[i] + ":"
+		hostPrefix = addresses[i] + ":"
 	}
 	option("-e PCMK_stderr=1")
 	if spec.Network != "" {
@@ -176,7 +175,7 @@ func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []s
 			run.WriteString(":" + s.Options)
 		}
 	}
-	if controlled {
+	if hasService {
 		logs := bundleLogs + "/" + name
 		option("-v %s:%s", remoteKey, remoteKey)
 		option("-v %s:/var/log", logs)
@@ -185,13 +184,13 @@ func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []s
 	if spec.Network != "host" {
 		for _, p := range spec.Ports {
 			if p.Range != "" {
-				option("-p %s%s:%s", outside, p.Range, p.Range)
+				option("-p %s%s:%s", hostPrefix, p.Range, p.Range)
 			} else {
-				option("-p %s%s:%s", outside, p.Port, cmp.Or(p.InternalPort, p.Port))
+				option("-p %s%s:%s", hostPrefix, p.Port, cmp.Or(p.InternalPort, p.Port))
 			}
 		}
-		if controlled {
-			option("-p %s%s:%s", outside, port, port)
+		if hasService {
+			option("-p %s%s:%s", hostPrefix, port, port)
 		}
 	}
 	if spec.Options != "" {
@@ -208,14 +207,14 @@ func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []s
 
 	params := []string{"image", spec.Image, "allow_pull", "true", "force_kill", "false", "reuse", "false", "run_opts", run.String(),
 		"mount_points", strings.Join(folders, ",")}
-	if command := spec.RunCommand; command != "" || controlled {
+	if command := spec.RunCommand; command != "" || hasService {
 		params = append(params, "run_cmd", cmp.Or(command, remoteDaemon))
 	}
 	return append(params, "monitor_cmd", "/bin/true")
 }
 
-// addressRange are as many addresses as there are replicas, from the first on. Of IPv4 those that end with 0 or 255 are
-// left out, as a network of them might mean something else.
+// addressRange returns count consecutive addresses, starting at first. It skips later IPv4 addresses that end in 0 or 255, which
+// may be network or broadcast addresses.
 func addressRange(first string, count int) []string {
 	if first == "" {
 		return nil
@@ -234,10 +233,10 @@ func addressRange(first string, count int) []string {
 	return out
 }
 
-// guestConnection returns the connection to the guest node that a resource says it is, nil for none.
+// guestConnection returns the implied connection for a resource with the remote-node meta attribute, or nil.
 func (m *builder) guestConnection(r *model.Resource) *model.Resource {
-	own := effective.Guest(r)
-	name := own["remote-node"]
+	settings := effective.Guest(r)
+	name := settings["remote-node"]
 	if name == "" {
 		return nil
 	}
@@ -245,17 +244,17 @@ func (m *builder) guestConnection(r *model.Resource) *model.Resource {
 		m.problem("%s: the guest node %s is ignored, because a resource has the same name", r.ID, name)
 		return nil
 	}
-	given := func(names ...string) (list []string) {
+	translate := func(names ...string) (list []string) { // names are pairs: a meta attribute of the guest, and its name in the connection
 		for i := 0; i < len(names); i += 2 {
-			if v, set := own[names[i]]; set {
+			if v, set := settings[names[i]]; set {
 				list = append(list, names[i+1], v)
 			}
 		}
 		return list
 	}
-	start := cib.New("op", "id", name+"-start-0", "interval", "0", "name", "start", "timeout", cmp.Or(own["remote-connect-timeout"], "60s"))
-	return connection(name, r.ID, given("remote-allow-migrate", "allow-migrate", "is-managed", "is-managed"),
-		given("remote-addr", "addr", "remote-port", "port"), start)
+	start := cib.New("op", "id", name+"-start-0", "interval", "0", "name", "start", "timeout", cmp.Or(settings["remote-connect-timeout"], "60s"))
+	return connection(name, r.ID, translate("remote-allow-migrate", "allow-migrate", "is-managed", "is-managed"),
+		translate("remote-addr", "addr", "remote-port", "port"), start)
 }
 
 // connection builds the implied connection to the guest node inside container.

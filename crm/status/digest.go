@@ -12,7 +12,7 @@ import (
 	"systole/resources"
 )
 
-// Change says how the parameters an operation ran with compare with the present ones.
+// Change is the result of comparing the parameters that an operation ran with to the configured ones.
 type Change uint8
 
 // The outcomes of a comparison.
@@ -23,7 +23,7 @@ const (
 	NeedRestart        // something has changed that needs a restart
 )
 
-// Digests are the fingerprints of an operation's present parameters.
+// Digests is the result of [Evaluator.CompareDigests]. All is the digest (a hash) of all configured parameters.
 type Digests struct {
 	Change Change
 	// SecureUnchanged is true if only sensitive parameters, which reports mask, have changed.
@@ -40,18 +40,18 @@ func DigestOf(params map[string]string) string {
 	return transition.Digest(attrs, true)
 }
 
-// CompareDigests compares the parameters a history entry ran with to the present ones.
+// CompareDigests compares the digests in op, a history entry of r on n, with those of the configured parameters.
 func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests {
 	ms, _ := effective.Millis(op.Get("interval") + "ms")
 	task := op.Get("operation")
 	meta := ev.OpMeta(r, task, uint32(ms), false)
-	own := ev.OpParams(meta.Config, n)
+	opParams := ev.OpParams(meta.Config, n)
 	params := ev.Params(r, n)
-	maps.Copy(params, own)
+	maps.Copy(params, opParams)
 	if ms > 0 {
 		params["CRM_meta_timeout"] = meta.Values["timeout"]
 	}
-	if ev.s.Resources[r].RemoteConnection && ev.s.Bundled(r) && params["addr"] == "#uname" { // known only when its container has been placed
+	if ev.s.Resources[r].RemoteConnection && ev.s.Bundled(r) && params["addr"] == "#uname" { // a placeholder for the container's host
 		host, ok := ev.s.Nodes[n].Name, true // the container was on the node whose history has the connection
 		if ev.BundleHost != nil {
 			host, ok = ev.BundleHost(r)
@@ -63,7 +63,7 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 
 	d := Digests{All: DigestOf(params)}
 	oldDigest, recorded := op.Lookup("op-digest")
-	restart, reloads := op.Lookup("op-restart-digest")
+	restartDigest, canReload := op.Lookup("op-restart-digest")
 	restartParams, hasList := op.Lookup("op-force-restart")
 	switch {
 	case slices.Contains(ev.s.Expired, op): // a recurring operation reports a lasting failure only if it is scheduled again
@@ -71,19 +71,19 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 	case !recorded:
 		d.Change = Unknown
 	case isDemotionWithParams(meta.Config): // the digest includes the demote's own parameters, so it proves nothing
-	case reloads && hasList && restart != DigestOf(only(params, restartParams, true)):
+	case canReload && hasList && restartDigest != DigestOf(only(params, restartParams, true)):
 		d.Change = NeedRestart
-	case oldDigest == d.All:
-	case ms == 0 && (len(own) > 0 || reloads && !hasList && restart != d.All): // without a list, every parameter needs a restart
+	case oldDigest == d.All: // Unchanged
+	case ms == 0 && (len(opParams) > 0 || canReload && !hasList && restartDigest != d.All): // without a list, every parameter needs a restart
 		d.Change = NeedRestart
 	default:
 		d.Change = Changed
 	}
 	if secure, known := op.Lookup("op-secure-digest"); known && d.Change != Unchanged {
-		shown := only(params, op.Get("op-secure-params"), false)
-		delete(shown, "CRM_meta_timeout")
-		maps.DeleteFunc(shown, func(name, _ string) bool { return strings.HasPrefix(name, "pcmk_") }) // the fencer's own
-		d.SecureUnchanged = secure == DigestOf(shown)
+		public := only(params, op.Get("op-secure-params"), false)
+		delete(public, "CRM_meta_timeout")
+		maps.DeleteFunc(public, func(name, _ string) bool { return strings.HasPrefix(name, "pcmk_") }) // the fencer's own
+		d.SecureUnchanged = secure == DigestOf(public)
 	}
 	return d
 }

@@ -54,7 +54,8 @@ func (e *entry) probe() bool     { return e.task == resources.ActionMonitor && e
 func (e *entry) recurring() bool { return e.interval > 0 }
 func (e *entry) running() bool   { return e.status == resources.StatusPending }
 
-// hidesRecoveryFrom reports whether the entry has replaced that of an operation which had ended a failure.
+// hidesRecoveryFrom reports whether e, a demote, has overwritten the record of an operation that had cleared the failure failed.
+// The history keeps only the latest one-shot operation, so the demote carries the call id of that operation.
 func (e *entry) hidesRecoveryFrom(failed *entry) bool {
 	call := number(e.op.Get(model.AttrRecoveredAt), -1)
 	ordered := failed.call >= 0 // without a call id, the order is unknown
@@ -75,14 +76,14 @@ func (e *entry) valid() bool {
 
 // compare orders two entries by time, the earlier first. It returns 0 if the order is unknown.
 func (e *entry) compare(f *entry, sameNode bool) int {
-	switch running, also := e.call < 0, f.call < 0; {
-	case running && also:
+	switch ePending, fPending := e.call < 0, f.call < 0; {
+	case ePending && fPending:
 		return 0
-	case running || also:
+	case ePending || fPending:
 		if e.controller == f.controller && e.transition != f.transition {
-			return cmp.Compare(uint(e.transition), uint(f.transition)) // -1 is the newest
+			return cmp.Compare(uint(e.transition), uint(f.transition)) // as a uint, an unknown transition (-1) sorts last
 		}
-		if running {
+		if ePending {
 			return 1
 		}
 		return -1
@@ -99,7 +100,8 @@ func SortedOps(resource *cib.Element) []*cib.Element {
 	return operations(sorted(resource, func(entry) bool { return false }))
 }
 
-// sorted leaves the unwanted entries out before it sorts, because one without a call id can upset the order of those around it.
+// sorted returns the entries of an lrm_resource, oldest first. It drops the unwanted ones before sorting, because an entry
+// without a call id can upset the order of its neighbours.
 func sorted(resource *cib.Element, unwanted func(entry) bool) []entry {
 	ops := slices.Collect(resource.Each("lrm_rsc_op"))
 	entries := make([]entry, len(ops))
@@ -135,8 +137,10 @@ func stateEntries(resource *cib.Element) []entry {
 	return sorted(resource, func(e entry) bool { return !stateOps[e.task] || !e.valid() })
 }
 
+// sinceStart returns the entries from the latest start on, or nil if a stop has followed it. If the start's record was
+// overwritten, the latest role change, or else the first successful monitor, stands in for it.
 func sinceStart(entries []entry) []entry {
-	stop, started, changed, found := -1, -1, -1, -1 // indexes; if the start was overwritten, a later operation stands in for it
+	stop, started, roleChanged, found := -1, -1, -1, -1 // indexes into entries
 	for i := range entries {
 		switch e := &entries[i]; {
 		case e.task == resources.ActionStart, e.task == resources.ActionMigrateFrom:
@@ -144,12 +148,12 @@ func sinceStart(entries []entry) []entry {
 		case e.task == resources.ActionStop && e.status == resources.StatusDone:
 			stop = i
 		case e.task == resources.ActionPromote, e.task == resources.ActionDemote:
-			changed = i
+			roleChanged = i
 		case found < 0 && e.task == resources.ActionMonitor && (e.code == resources.OK || e.code == resources.RunningPromoted):
 			found = i
 		}
 	}
-	start := cmp.Or(started+1, changed+1, found+1) - 1
+	start := cmp.Or(started+1, roleChanged+1, found+1) - 1 // the first of the three that is not -1
 	if start < stop {
 		return nil
 	}

@@ -40,20 +40,21 @@ func (ev *Evaluator) History(n NodeID, name string) *cib.Element {
 
 // RuleHolds evaluates a location rule for a resource on a node. The submatches are the groups of a resource pattern.
 func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches []string) bool {
-	var known *cachedRule
+	var cached *cachedRule
 	if ev.Memory != nil && submatches == nil {
-		if known = ev.Memory.ruleCache(rule); known.known[n] {
-			return known.holds[n]
+		cached = ev.Memory.ruleCache(rule)
+		if cached.known[n] {
+			return cached.holds[n]
 		}
 	}
-	own := false // the answer may be another one for another resource
+	own := false // set if the rule reads the resource's own attributes; the answer then cannot be cached for others
 	facts := ev.Facts(ev.on(n))
 	facts.Submatches = submatches
 	facts.Meta = func(name string) (string, bool) { own = true; return effective.Lookup(ev.s.Resources[r].Meta)(name) }
 	facts.Param = func(name string) (string, bool) { own = true; return effective.Lookup(ev.Params(r, n))(name) }
 	answer := rules.Eval(rule, facts)
-	if known != nil {
-		known.known[n], known.holds[n] = !own && answer.Next.IsZero(), answer.Holds()
+	if cached != nil {
+		cached.known[n], cached.holds[n] = !own && answer.Next.IsZero(), answer.Holds()
 	}
 	return ev.Holds(answer)
 }

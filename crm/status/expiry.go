@@ -11,35 +11,35 @@ import (
 // checked for on-fail=block. If another entry has blocked the resource, the request is made but has no effect.
 func (h *historyReader) expireFailures(r ResID, n NodeID, entries []entry) {
 	rsc := &h.Resources[r]
-	i := slices.IndexFunc(entries, func(e entry) bool { return h.old(rsc, &e) })
+	i := slices.IndexFunc(entries, func(e entry) bool { return h.pastFailureTimeout(rsc, &e) })
 	if i < 0 {
 		return
 	}
-	if all, _ := h.ev.FailCount(r, n, false, false, nil); all == 0 {
+	if total, _ := h.ev.FailCount(r, n, false, false, nil); total == 0 {
 		return
 	}
-	if left, _ := h.ev.FailCount(r, n, true, false, entries[i].op); left == 0 {
+	if unexpired, _ := h.ev.FailCount(r, n, true, false, entries[i].op); unexpired == 0 {
 		h.want(Want{Kind: WantClear, Res: r, Node: n, Reason: "it expired"})
 	}
 }
 
-// old reports whether an entry last changed at least failure-timeout ago.
-func (h *historyReader) old(rsc *Resource, e *entry) bool {
+// pastFailureTimeout reports whether an entry last changed at least failure-timeout ago.
+func (h *historyReader) pastFailureTimeout(rsc *Resource, e *entry) bool {
 	return rsc.FailureTimeout > 0 && e.changed > 0 && h.Now.Unix() >= e.changed+int64(WholeSeconds(rsc.FailureTimeout).Seconds())
 }
 
 // expired reports whether a failed operation is past its failure-timeout, and is to be ignored.
 func (h *historyReader) expired(r ResID, n NodeID, e *entry) bool {
 	rsc := &h.Resources[r]
-	if !h.old(rsc, e) || e.status == resources.StatusNotInstalled || h.ev.blocks(r, n, e.op) {
+	if !h.pastFailureTimeout(rsc, e) || e.status == resources.StatusNotInstalled || h.ev.blocks(r, n, e.op) {
 		return false
 	}
-	if left, _ := h.ev.FailCount(r, n, true, false, e.op); left > 0 {
+	if unexpired, _ := h.ev.FailCount(r, n, true, false, e.op); unexpired > 0 {
 		return false
 	}
 	if remote, ok := h.names.nodes[rsc.ID]; ok && rsc.ReconnectInterval > 0 && e.recurring() && h.Options.Fencing &&
 		h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail == OnFailResetRemote && !h.Nodes[remote].RemoteWasFenced {
-		return false // its node has to be fenced first
+		return false // a connection's failure must not expire before its remote node has been fenced
 	}
 	return true
 }

@@ -22,7 +22,7 @@ type failure struct {
 	last     int64 // Unix seconds
 }
 
-// failures returns a node's failures by the name of the resource, without number.
+// failures returns the failure attributes of a node, keyed by resource name without the instance number.
 func (ev *Evaluator) failures(n NodeID) map[string][]failure {
 	if ev.fails[n] == nil {
 		byName := map[string][]failure{}
@@ -45,7 +45,7 @@ func (ev *Evaluator) failures(n NodeID) map[string][]failure {
 	return ev.fails[n]
 }
 
-// failuresOf returns those of one primitive.
+// failuresOf yields the failure attributes of primitive r on n. The instances of an anonymous clone share theirs.
 func (ev *Evaluator) failuresOf(r ResID, n NodeID) iter.Seq[failure] {
 	rsc := &ev.s.Resources[r]
 	return func(yield func(failure) bool) {
@@ -58,17 +58,18 @@ func (ev *Evaluator) failuresOf(r ResID, n NodeID) iter.Seq[failure] {
 	}
 }
 
-// Failed reports whether anything has failed on a node that is not forgotten.
+// Failed reports whether a node has any fail-count or last-failure attribute.
 func (ev *Evaluator) Failed(n NodeID) bool { return len(ev.failures(n)) > 0 }
 
-// FailCount returns how often a resource has failed on a node, and when last (zero: unknown). Effective counts leave out what
-// failure-timeout has let expire; fillers adds the failures of what lives in the resource. The operation narrows the
-// question whether a failure blocks; nil asks about all.
+// FailCount returns how often r has failed on n, and when last (zero if unknown). If effective is set, the count is 0 once
+// failure-timeout has passed, unless op (if nil, any operation) failed with on-fail=block. If fillers is set, the failures of the
+// resources that run inside r are added.
 func (ev *Evaluator) FailCount(r ResID, n NodeID, effective, fillers bool, op *cib.Element) (count int32, last time.Time) {
 	rsc := &ev.s.Resources[r]
 	var total score.Score
 	var latest int64
 	for f := range ev.failuresOf(r, n) {
+		// With failure-retry, a failed start adds 1 to the stored count, not INFINITY, so start-failure-is-fatal is applied here.
 		countedStart := rsc.FailureRetry > 0 && f.task == resources.ActionStart && f.count > 0
 		if countedStart && ev.s.Options.Truth("start-failure-is-fatal") {
 			total = score.Infinity

@@ -11,14 +11,14 @@ import (
 // and from that where the resource is active and how to react to its failures.
 type historyReader struct {
 	*builder
-	lent []ResID // clone instances that are tentatively assigned to the node being read
-	late []Want  // stops of replicas, which come after everything else
+	reserved      []ResID // clone instances that are tentatively assigned to the node being read
+	deferredStops []Want  // stops of replicas, which come after everything else
 	// Columns for absent (absent.go), which recognizes probes that found nothing running.
 	result, agent *cib.Columns
 }
 
-// histories reads every node's history. A remote node's counts only when its connection is known to be up from the history of
-// others, so those go first.
+// histories reads every node's history. A remote node's history is valid only if its connection is up, which another node's
+// history shows. So the loop repeats until no more nodes become readable.
 func (m *builder) histories() {
 	h := &historyReader{builder: m,
 		result: cib.NewColumns("operation", "interval", "rc-code", "op-status"), agent: cib.NewColumns("class", "provider", "type", "shutdown-lock")}
@@ -29,14 +29,14 @@ func (m *builder) histories() {
 	for again := true; again; {
 		again = false
 		for _, e := range states {
-			if n := h.unread(e); n != nil && h.readable(n) {
+			if n := h.unreadNode(e); n != nil && h.readable(n) {
 				h.node(n.Index)
 				again = true
 			}
 		}
 	}
-	for _, e := range states { // nothing that may run must be overlooked
-		if n := h.unread(e); n != nil && h.Options.Fencing {
+	for _, e := range states { // with fencing, also read the remaining nodes: resources may still be running there
+		if n := h.unreadNode(e); n != nil && h.Options.Fencing {
 			h.node(n.Index)
 		}
 	}
@@ -47,16 +47,16 @@ func (m *builder) histories() {
 			h.deriveRemoteState(n)
 			n.Unseen = n.Kind == Remote && n.Connection != NoRes
 			n.Unclean = n.Unclean || n.Unseen && h.Options.StartupFencing
-		case !n.Unpacked: // its transient attributes count as little as its history
+		case !n.Unpacked: // its history was ignored, so ignore its transient attributes too
 			h.describeNode(n, nil)
 		}
 	}
-	h.Wants = append(h.Wants, h.late...)
+	h.Wants = append(h.Wants, h.deferredStops...)
 }
 
-// unread returns the node of a node_state entry, or nil if its history has been read already. A remote node may become
+// unreadNode returns the node of a node_state entry, or nil if its history has been read already. A remote node may become
 // known only when another node's history mentions its connection.
-func (h *historyReader) unread(e *cib.Element) *Node {
+func (h *historyReader) unreadNode(e *cib.Element) *Node {
 	n := h.stateOf(e)
 	if n == nil || n.Unpacked {
 		return nil
@@ -71,7 +71,7 @@ func (h *historyReader) unread(e *cib.Element) *Node {
 	return n
 }
 
-// readable reports whether a node's history counts already.
+// readable reports whether a node's history can be read now. For a remote node, it also updates the node's state.
 func (h *historyReader) readable(n *Node) bool {
 	if n.IsRemote() {
 		return h.deriveRemoteState(n)
@@ -89,9 +89,9 @@ func (h *historyReader) isOffline(e *cib.Element) bool {
 func (h *historyReader) node(n NodeID) {
 	state := h.Nodes[n].State
 	h.Nodes[n].Unpacked = true
-	h.lent = h.lent[:0]
+	h.reserved = h.reserved[:0]
 	if _, named := state.Lookup("uname"); !named || h.Nodes[n].RemoteWasFenced && !h.Nodes[n].Online {
-		return // nothing runs where it was just switched off
+		return // the entry has no node name, or the remote node has been fenced and runs nothing
 	}
 	history := h.Nodes[n].History()
 	absent, failed := make([]ResID, len(history)), h.ev.failures(n)
@@ -102,7 +102,7 @@ func (h *historyReader) node(n NodeID) {
 		}
 		if r := h.absent(e); r != NoRes {
 			absent[i] = r
-			if failed[e.ID()] == nil { // none that could have expired
+			if failed[e.ID()] == nil { // with a fail count, the full replay must check whether it has expired
 				h.markKnown(r, n)
 				h.Resources[r].HistoryID = ""
 				continue
@@ -115,18 +115,19 @@ func (h *historyReader) node(n NodeID) {
 
 // resourceOn replays e, the history of one resource on node n, and records the result in the status.
 func (h *historyReader) resourceOn(n NodeID, e *cib.Element) {
-	entries, r := h.ev.stateEntries(e), h.find(n, e)
+	entries, r := h.ev.stateEntries(e), h.findResource(n, e)
 	h.expireFailures(r, n, entries)
-	hidden, managed := h.Nodes[n].Unclean, h.Resources[r].Managed
-	var b replayState
+	wasUnclean, managed := h.Nodes[n].Unclean, h.Resources[r].Managed
+	var state replayState
 	firstWant := len(h.Wants)
 	for i := range entries {
-		h.replay(r, n, &b, &entries[i], entries[i+1:])
+		h.replay(r, n, &state, &entries[i], entries[i+1:])
 	}
-	if b.role != RoleUnknown {
+	if state.role != RoleUnknown {
 		h.markKnown(r, n)
 	}
-	if rsc := &h.Resources[r]; b.role > RoleStopped || rsc.BaseID == e.ID() { // an old entry may be named web:3, and that number now be another instance's
+	// Do not take over the name of an inactive, numbered entry such as web:3: another instance may have that number now.
+	if rsc := &h.Resources[r]; state.role > RoleStopped || rsc.BaseID == e.ID() {
 		rsc.HistoryID = ""
 		if rsc.ID != e.ID() {
 			rsc.HistoryID = e.ID()
@@ -137,14 +138,14 @@ func (h *historyReader) resourceOn(n NodeID, e *cib.Element) {
 			h.want(Want{Kind: WantRecurring, Res: r, Node: n, Task: string(x.task), IntervalMillis: x.interval})
 		}
 	}
-	if b.role > RoleStopped {
-		h.activate(r, n, b.role)
+	if state.role > RoleStopped {
+		h.activate(r, n, state.role)
 	}
-	h.noteRetry(r, n, &b, firstWant)
-	h.react(r, n, &b, hidden)
-	if b.role > RoleStopped && managed && !h.Nodes[n].Online && !h.Nodes[n].Pending {
+	h.noteRetry(r, n, &state, firstWant)
+	h.react(r, n, &state, wasUnclean)
+	if state.role > RoleStopped && managed && !h.Nodes[n].Online && !h.Nodes[n].Pending {
 		h.activeOnLostNode(r, n)
-		if h.guestOf(&h.Nodes[n]) != NoRes { // it goes down with the guest
+		if h.guestOf(&h.Nodes[n]) != NoRes { // the guest node is down, so the resource has failed with it
 			h.Resources[r].Failed, h.Resources[r].StopIfFailed = true, true
 		}
 	}
@@ -162,7 +163,7 @@ func (m *builder) want(w Want) {
 	m.Wants = append(m.Wants, w)
 }
 
-// ban keeps a resource from a node, or from all without one.
+// ban requests a ban of r from node n, or from all nodes if n is NoNode.
 func (m *builder) ban(r ResID, n NodeID, origin BanOrigin, why string) {
 	m.want(Want{Kind: WantScore, Res: r, Node: n, Score: banned, Origin: origin, Reason: why})
 }

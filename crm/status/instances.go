@@ -14,16 +14,16 @@ import (
 // instanceOn gives the node the lowest free instance. An inactive instance gets its node from the scheduler
 // (placeInstances in scheduler/placement/clones.go), usually the lowest number first.
 
-// find returns the resource to which a history entry on a node belongs. If none is configured, it creates an orphan.
-func (h *historyReader) find(node NodeID, entry *cib.Element) ResID {
+// findResource returns the resource to which a history entry on a node belongs. If none is configured, it creates an orphan.
+func (h *historyReader) findResource(node NodeID, entry *cib.Element) ResID {
 	base := BaseName(entry.ID())
-	for i, name := range []string{entry.ID(), base, base + ":0"} { // it may have been a clone, or be one now
+	for i, name := range []string{entry.ID(), base, base + ":0"} { // the resource may have been cloned or uncloned since
 		r, known := h.names.resources[name]
 		switch {
 		case !known || h.Resources[r].Kind != model.Primitive:
 		case h.Whole(r) != r:
 			return h.instanceOn(node, r)
-		case i < 2:
+		case i < 2: // never take instance 0 of a unique clone for a history without a number
 			return r
 		}
 	}
@@ -55,30 +55,30 @@ func (h *historyReader) instanceOn(n NodeID, member ResID) ResID {
 	}
 	node, c := &h.Nodes[n], &h.Resources[clone]
 	surplus := !node.usable() && !node.Unproven && node.Kind != Guest && c.Clone.Max < len(h.Nodes) && !h.Resources[member].NeedsFencing
-	free, lender := NoRes, NoRes
+	free, freeInstance := NoRes, NoRes
 	for _, instance := range c.Children {
-		own, here, taken := NoRes, slices.Contains(h.lent, instance), false
+		candidate, here, taken := NoRes, slices.Contains(h.reserved, instance), false
 		for _, p := range append([]ResID{instance}, h.Resources[instance].Children...) {
 			r := &h.Resources[p]
 			if r.BaseID == base {
-				own = p
+				candidate = p
 			}
 			here = here || r.ActiveOn(n)
 			taken = taken || r.IsActive() || r.PendingNode != NoNode
 		}
 		switch {
-		case own == NoRes: // two things have the same name
-		case here && !h.Resources[own].ActiveOn(n):
-			return own
-		case here:
+		case candidate == NoRes: // the instance has no such member, which happens if a name is used twice
+		case here && !h.Resources[candidate].ActiveOn(n): // another member of this cloned group was found on n
+			return candidate
+		case here: // n has a second history of the same resource
 			surplus = true
 		case !taken && free == NoRes:
-			free, lender = own, instance
+			free, freeInstance = candidate, instance
 		}
 	}
 	if surplus || free == NoRes {
-		from := h.instance(clone, len(c.Children))
-		for p := from; int(p) < len(h.Resources); p++ {
+		firstNew := h.instance(clone, len(c.Children))
+		for p := firstNew; int(p) < len(h.Resources); p++ {
 			h.Resources[p].Orphan = true
 			if h.Resources[p].BaseID == base {
 				free = p
@@ -86,7 +86,7 @@ func (h *historyReader) instanceOn(n NodeID, member ResID) ResID {
 		}
 		return free
 	}
-	h.lent = append(h.lent, lender)
+	h.reserved = append(h.reserved, freeInstance)
 	return free
 }
 

@@ -15,10 +15,10 @@ import (
 // safe for concurrent use; a nil Memory caches nothing.
 type Memory struct {
 	configuration *cib.Element
-	now           time.Time           // what is known holds from then on
-	attributes    []map[string]string // of the nodes
+	now           time.Time           // the time of the last run; cached results are not valid before it
+	attributes    []map[string]string // by node: its attributes in the last run
 
-	steady      []bool                          // nodes whose attributes are still the same
+	unchanged   []bool                          // nodes whose attributes are still the same
 	last, known map[*cib.Element]*cachedHistory // by lrm_resource: the entries of the previous run, and of this one
 	rules       map[*cib.Element]*cachedRule
 }
@@ -29,7 +29,7 @@ type cachedRule struct{ known, holds []bool }
 // cachedHistory is the parsed form of one lrm_resource.
 type cachedHistory struct {
 	entries []entry
-	agrees  bool // see Agrees; false if nobody asked
+	agrees  bool // Agrees returned true, and that answer does not depend on the time
 }
 
 // begin starts a run. It drops what the last run did not use, and everything if the configuration changed or the clock went back.
@@ -44,17 +44,17 @@ func (m *Memory) begin(root *cib.Element, now time.Time) {
 // end invalidates the cached rules for each node whose attributes have changed. A node's name is one of its attributes.
 func (m *Memory) end(s *Status) {
 	last := m.attributes
-	m.attributes, m.steady = make([]map[string]string, len(s.Nodes)), make([]bool, len(s.Nodes))
+	m.attributes, m.unchanged = make([]map[string]string, len(s.Nodes)), make([]bool, len(s.Nodes))
 	for i := range s.Nodes {
 		m.attributes[i] = s.Nodes[i].Attributes
-		m.steady[i] = i < len(last) && maps.Equal(last[i], m.attributes[i])
+		m.unchanged[i] = i < len(last) && maps.Equal(last[i], m.attributes[i])
 	}
 	if len(last) != len(s.Nodes) {
 		clear(m.rules)
 	}
 	for _, rule := range m.rules {
-		for i, steady := range m.steady {
-			rule.known[i] = rule.known[i] && steady
+		for i, unchanged := range m.unchanged {
+			rule.known[i] = rule.known[i] && unchanged
 		}
 	}
 }
@@ -63,7 +63,7 @@ func (m *Memory) end(s *Status) {
 func (m *Memory) ruleCache(rule *cib.Element) *cachedRule {
 	r := m.rules[rule]
 	if r == nil {
-		r = &cachedRule{make([]bool, len(m.steady)), make([]bool, len(m.steady))}
+		r = &cachedRule{make([]bool, len(m.unchanged)), make([]bool, len(m.unchanged))}
 		m.rules[rule] = r
 	}
 	return r
@@ -74,8 +74,8 @@ func (m *Memory) of(resource *cib.Element) *cachedHistory {
 	r := m.known[resource]
 	if r == nil {
 		r = &cachedHistory{}
-		if was := m.last[resource]; was != nil {
-			r.entries = was.entries
+		if previous := m.last[resource]; previous != nil {
+			r.entries = previous.entries
 		} else {
 			r.entries = stateEntries(resource)
 		}
@@ -92,21 +92,21 @@ func (ev *Evaluator) stateEntries(resource *cib.Element) []entry {
 	return slices.Clone(ev.Memory.of(resource).entries)
 }
 
-// Agrees reports whether a resource runs on a node with its present parameters, and only with operations that are configured.
+// Agrees reports whether r runs on n with its configured parameters, and with no recurring operation that has been removed.
 func (ev *Evaluator) Agrees(r ResID, n NodeID, history *cib.Element) bool {
 	if ev.Memory == nil {
 		return ev.agrees(r, n, stateEntries(history))
 	}
 	known := ev.Memory.of(history)
-	if was := ev.Memory.last[history]; was != nil && was.agrees && ev.Memory.steady[n] && len(ev.s.Expired) == 0 {
+	if previous := ev.Memory.last[history]; previous != nil && previous.agrees && ev.Memory.unchanged[n] && len(ev.s.Expired) == 0 {
 		known.agrees = true
 		return true
 	}
-	others := ev.RecheckBy
+	savedRecheck := ev.RecheckBy // clear it for a moment, to see whether this answer depends on the time
 	ev.RecheckBy = time.Time{}
 	agrees := ev.agrees(r, n, known.entries)
-	known.agrees = agrees && ev.RecheckBy.IsZero() && !ev.s.Resources[r].RemoteConnection // its parameters may come from elsewhere
-	ev.Recheck(others)
+	known.agrees = agrees && ev.RecheckBy.IsZero() && !ev.s.Resources[r].RemoteConnection // a connection's address can depend on the placement
+	ev.Recheck(savedRecheck)
 	return agrees
 }
 

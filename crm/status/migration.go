@@ -12,9 +12,9 @@ import (
 
 // migrationRule is one row of the decision table: six conditions, then the conclusions.
 type migrationRule struct {
-	sent    condition // migrate_to succeeded
+	sent    condition // migrate_to succeeded on the source
 	arrived condition // migrate_from succeeded; never if there is none
-	left    condition // whether the source has started, stopped or sent it since
+	left    condition // the source has run a later operation that supersedes the migration
 	// These describe the target: it is online; it has a history of the resource; it has run a later operation on it.
 	online, known, newer condition
 
@@ -38,14 +38,14 @@ var migrationRules = []migrationRule{
 	{sent: yes, arrived: never, left: no, online: yes, known: yes, newer: no, source: RoleStarted, target: RoleStarted, unfinished: true},
 	{sent: yes, arrived: never, left: yes, online: yes, known: yes, newer: no, target: RoleStarted, unfinished: true},
 	{sent: no, arrived: never, left: no, online: yes, known: yes, newer: no, source: RoleStarted, target: RoleStarted},
-	{sent: no, arrived: never, left: yes, online: yes, known: yes, newer: no, target: RoleStopped}, // it may be there, and has to be started anyway
+	{sent: no, arrived: never, left: yes, online: yes, known: yes, newer: no, target: RoleStopped}, // possibly active on the target, but not started
 	{left: no, source: RoleStarted},
 	{},
 }
 
-func (row *migrationRule) fits(t migrationRule) bool {
-	return row.sent.fits(t.sent) && row.arrived.fits(t.arrived) && row.left.fits(t.left) &&
-		row.online.fits(t.online) && row.known.fits(t.known) && row.newer.fits(t.newer)
+func (row *migrationRule) fits(facts migrationRule) bool {
+	return row.sent.fits(facts.sent) && row.arrived.fits(facts.arrived) && row.left.fits(facts.left) &&
+		row.online.fits(facts.online) && row.known.fits(facts.known) && row.newer.fits(facts.newer)
 }
 
 func yesNo(b bool) condition {
@@ -61,26 +61,26 @@ var supersedesMigration = map[resources.Action]bool{
 	resources.ActionStart: true, resources.ActionStop: true, resources.ActionMigrateTo: true, resources.ActionMigrateFrom: true,
 }
 
-// migrated reads the first half of a migration, on its source; later are the entries that follow it there.
-func (h *historyReader) migrated(r ResID, n NodeID, b *replayState, e *entry, later []entry) {
+// migrated applies e, a migrate_to on source node n. later are the entries that follow it in that node's history.
+func (h *historyReader) migrated(r ResID, n NodeID, state *replayState, e *entry, later []entry) {
 	target, named := h.names.nodes[e.op.Get("migrate_target")]
 	if !named || e.op.Get("migrate_source") != h.Nodes[n].Name {
 		return
 	}
-	t := h.arrival(r, target, e)
-	t.sent, t.left, t.online = h.migrationSucceeded(r, e), no, yesNo(h.Nodes[target].Online)
+	facts := h.arrival(r, target, e)
+	facts.sent, facts.left, facts.online = h.migrationSucceeded(r, e), no, yesNo(h.Nodes[target].Online)
 	for i := range later {
 		if supersedesMigration[later[i].task] {
-			t.left = yes
+			facts.left = yes
 		}
 	}
-	row := migrationRules[slices.IndexFunc(migrationRules, func(row migrationRule) bool { return row.fits(t) })]
+	row := migrationRules[slices.IndexFunc(migrationRules, func(row migrationRule) bool { return row.fits(facts) })]
 	rsc := &h.Resources[r]
 	switch row.source {
 	case RoleStopped:
-		b.role = RoleStopped
+		state.role = RoleStopped
 	case RoleStarted:
-		b.role = max(b.role, RoleStarted)
+		state.role = max(state.role, RoleStarted)
 	}
 	if row.target != RoleUnknown {
 		h.activate(r, target, row.target)
@@ -90,7 +90,7 @@ func (h *historyReader) migrated(r ResID, n NodeID, b *replayState, e *entry, la
 	}
 	if row.dangling {
 		rsc.Dangling = append([]NodeID{n}, rsc.Dangling...)
-		if rsc.Managed && !h.Nodes[n].Online && !h.Nodes[n].Pending { // nobody could confirm that stop
+		if rsc.Managed && !h.Nodes[n].Online && !h.Nodes[n].Pending { // the offline source cannot run the missing stop
 			h.activeOnLostNode(r, n)
 		}
 	}
@@ -107,26 +107,26 @@ func (h *historyReader) migrationSucceeded(r ResID, e *entry) condition {
 
 // arrival derives the conditions arrived, known and newer from the target's history.
 func (h *historyReader) arrival(r ResID, target NodeID, e *entry) migrationRule {
-	t := migrationRule{arrived: never, known: no, newer: no}
+	facts := migrationRule{arrived: never, known: no, newer: no}
 	entries := stateEntries(h.ev.History(target, e.resource))
 	for i := range entries {
 		x := &entries[i]
 		if x.running() {
 			continue
 		}
-		t.known = yes
+		facts.known = yes
 		switch {
 		case x.task == resources.ActionMigrateFrom && x.op.Get("migrate_source") == e.op.Get("migrate_source") && !x.before(e):
-			t.arrived, t.newer = h.migrationSucceeded(r, x), no
-		case !supersedesMigration[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning):
-		case t.arrived != never || e.before(x) || !x.before(e) && x.compare(e, false) > 0: // the clocks count last, because they may disagree
-			t.newer = yes
+			facts.arrived, facts.newer = h.migrationSucceeded(r, x), no
+		case !supersedesMigration[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning): // x does not affect the migration
+		case facts.arrived != never || e.before(x) || !x.before(e) && x.compare(e, false) > 0: // the clocks count last, because they may disagree
+			facts.newer = yes
 		}
 	}
-	return t
+	return facts
 }
 
-// before reports whether an entry of another node is older, by the transition that ordered it or else by the time.
+// before reports whether e is older than f, an entry of another node: by transition number if one DC ordered both, else by time.
 func (e *entry) before(f *entry) bool {
 	if e.controller == f.controller {
 		return cmp.Compare(uint(e.transition), uint(f.transition)) < 0

@@ -30,13 +30,13 @@ type Node struct {
 	ID, Name string
 	Kind     NodeKind
 
-	Online, Unclean, Pending bool
+	Online, Unclean, Pending bool // Unclean: its state is unknown, so it must be fenced; Pending: it is still joining
 	Standby, StandbyOnFail   bool
 	Maintenance, Shutdown    bool
 	Unseen                   bool // never seen by the cluster
 	Expected                 bool // expected to be a member
 	Unproven                 bool // lost, without proof that nothing runs there any more
-	// ProofBy is when time will prove of an unproven node that nothing runs there; zero when it never does.
+	// ProofBy is when a timeout guarantees that an Unproven node has stopped its resources; zero if there is no such time.
 	ProofBy         time.Time
 	RemoteReset     bool // a guest or remote node that must be reset before it is used again
 	RemoteWasFenced bool
@@ -51,7 +51,8 @@ type Node struct {
 	Utilization map[string]int
 	Connection  ResID   // the connection resource of a remote or guest node
 	Active      []ResID // primitives active here, in the order found
-	// Score is the node's default score for every resource; BundleOnly that no resource but its bundle's may use it.
+	// Score is the node's default score for every resource. BundleOnly marks the guest node of a bundle, which nothing else may
+	// use.
 	Score      int32
 	BundleOnly bool
 	// BundleOnlyFrom is the first resource that was created after BundleOnly was set. Pacemaker's scores depend on that.
@@ -60,8 +61,7 @@ type Node struct {
 	ConfigScore int32
 	// Priority is the sum of the priorities of what runs here (priority-fencing-delay).
 	Priority int32
-	// State is the node_state entry, nil without one.
-	State *cib.Element
+	State    *cib.Element // the node_state entry; nil if there is none
 	// Absent parallels History: the resource whose entry is only a "not running" probe, or else NoRes. It is empty until
 	// Unpacked.
 	Absent []ResID
@@ -83,7 +83,7 @@ func (s NodeSet) Has(n NodeID) bool {
 	return n >= 0 && int(n/64) < len(s) && s[n/64]>>(n%64)&1 == 1
 }
 
-// with returns the set with one node more. It writes into the set where there is room.
+// with returns the set with n added. Like append, it may modify s.
 func (s NodeSet) with(n NodeID) NodeSet {
 	for int(n/64) >= len(s) {
 		s = append(s, 0)
@@ -92,7 +92,7 @@ func (s NodeSet) with(n NodeID) NodeSet {
 	return s
 }
 
-// History returns the entries of what the node remembers, one for each resource.
+// History returns the node's lrm_resource elements, each of which holds the operation history of one resource.
 func (n *Node) History() []*cib.Element {
 	if list := n.State.Path("lrm", "lrm_resources"); list != nil {
 		return list.Children()

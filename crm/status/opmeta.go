@@ -43,28 +43,29 @@ func (ev *Evaluator) OpMeta(r ResID, task string, intervalMillis uint32, notify 
 	return m
 }
 
-// onFail returns the reaction to a failure of the operation: what is written, where that fits, or else the default.
+// onFail returns the configured on-fail if it is valid for the operation, and otherwise the default. It deletes an invalid one
+// from m.
 func (ev *Evaluator) onFail(r ResID, m *OpMeta, task string, intervalMillis uint32) OnFail {
 	rsc := &ev.s.Resources[r]
 	action := resources.Action(task)
-	once := intervalMillis == 0 && action == resources.ActionMonitor
-	established := rsc.RemoteConnection && rsc.Container == NoRes && action != resources.ActionStart && !once
+	isProbe := intervalMillis == 0 && action == resources.ActionMonitor
+	connectedRemote := rsc.RemoteConnection && rsc.Container == NoRes && action != resources.ActionStart && !isProbe
 	chosen, given := onFailWords[strings.ToLower(m.Values["on-fail"])]
-	needsStop := chosen == OnFailStandby || chosen == OnFailStop
+	reactsByStopping := chosen == OnFailStandby || chosen == OnFailStop
 	canDemote := action == resources.ActionPromote || intervalMillis > 0 && effective.ParseRole(m.Values["role"]) == RolePromoted
 	noContainer := chosen == OnFailRestartContainer && rsc.Container == NoRes
-	if action == resources.ActionStop && needsStop || chosen == OnFailDemote && !canDemote || noContainer {
+	if action == resources.ActionStop && reactsByStopping || chosen == OnFailDemote && !canDemote || noContainer {
 		given = false
 		delete(m.Values, "on-fail")
 	}
 	switch {
-	case established && !rsc.Managed:
+	case connectedRemote && !rsc.Managed:
 		return OnFailStop
 	case given && chosen == OnFailFence && !ev.s.Options.Fencing:
 		return OnFailStop
 	case given:
 		return chosen
-	case established:
+	case connectedRemote:
 		return OnFailResetRemote
 	case rsc.Container != NoRes:
 		return OnFailRestartContainer

@@ -35,7 +35,7 @@ func (s *Status) Places(r *Resource) (count int) {
 	return count
 }
 
-// block leaves a resource alone, and with it all of its group or bundle if that says so, too.
+// block marks r as blocked and unmanaged. If its group or bundle has multiple-active=block too, it blocks all members.
 func (m *builder) block(r ResID) {
 	m.Resources[r].Blocked, m.Resources[r].Managed = true, false
 	if p := m.Resources[r].Parent; p != NoRes && m.Resources[p].Kind != model.Clone && m.Resources[p].MultipleActive == BlockMultiple {

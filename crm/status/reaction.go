@@ -2,23 +2,24 @@ package status
 
 import "systole/crm/score"
 
-// react applies the on-fail reaction for the unresolved failures of r on n. hidden means that the node was already
-// unclean; the reaction is then skipped.
-func (h *historyReader) react(r ResID, n NodeID, b *replayState, wasUnclean bool) {
+// react applies the on-fail reaction for the unresolved failures of r on n. If the node was already unclean (wasUnclean), the
+// reaction is skipped, because the node's fencing recovers the resource.
+func (h *historyReader) react(r ResID, n NodeID, state *replayState, wasUnclean bool) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
-	onFail := b.onFail
+	onFail := state.onFail
 	if wasUnclean {
 		onFail = OnFailIgnore
 	}
-	if m := b.roleLimit; m.next != RoleUnknown && rsc.NextRole != RoleStopped && b.role > RoleStopped { // once stopped, the instance may be another node's
-		rsc.NextRole, rsc.NextRoleReason = m.next, m.why
+	// The limit ends when the resource has stopped here, because the same clone instance may then run on another node.
+	if limit := state.roleLimit; limit.next != RoleUnknown && rsc.NextRole != RoleStopped && state.role > RoleStopped {
+		rsc.NextRole, rsc.NextRoleReason = limit.next, limit.why
 	}
-	c := consequences[onFail]
-	if b.role > RoleStopped || c.outlastsStop {
-		rsc.Failed = rsc.Failed || c.failed
-		rsc.StopIfFailed = rsc.StopIfFailed || c.needStop
+	effect := consequences[onFail]
+	if state.role > RoleStopped || effect.outlastsStop {
+		rsc.Failed = rsc.Failed || effect.failed
+		rsc.StopIfFailed = rsc.StopIfFailed || effect.needStop
 	}
-	if c.blocked {
+	if effect.blocked {
 		rsc.Blocked, rsc.Managed = true, false
 	}
 	switch onFail {
@@ -30,39 +31,39 @@ func (h *historyReader) react(r ResID, n NodeID, b *replayState, wasUnclean bool
 	case OnFailStandby:
 		node.Standby, node.StandbyOnFail = true, true
 	case OnFailFence:
-		h.reset(n, rsc.ID+" failed there")
+		h.resetNode(n, rsc.ID+" failed there")
 	case OnFailRestartContainer:
 		if rsc.Container != NoRes {
 			container := &h.Resources[rsc.Container]
 			stop := Want{Kind: WantStop, Res: rsc.Container, Node: n}
-			if rsc.RemoteConnection && b.role > RoleStopped {
+			if rsc.RemoteConnection && state.role > RoleStopped {
 				stop.Node = NoNode // a connection need not be on the node of its container
 			}
 			if container.ReplicaContainer {
-				h.late = append(h.late, stop)
+				h.deferredStops = append(h.deferredStops, stop)
 			} else {
 				h.want(stop)
 			}
 		}
 	case OnFailResetRemote:
 		if remote, ok := h.names.nodes[rsc.ID]; ok && h.Options.Fencing && !h.Nodes[remote].RemoteWasFenced {
-			h.reset(remote, connectionLost)
+			h.resetNode(remote, connectionLost)
 		}
 		if rsc.ReconnectInterval > 0 {
 			h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Origin: FailedOperation, Reason: "failed with on-fail=stop"})
 		}
 	}
-	for _, kind := range c.wants {
-		if b.role > RoleStopped && (kind != WantDemote || b.role == RolePromoted) {
+	for _, kind := range effect.wants {
+		if state.role > RoleStopped && (kind != WantDemote || state.role == RolePromoted) {
 			h.want(Want{Kind: kind, Res: r, Node: n})
 		}
 	}
-	if b.role > RoleStopped && !rsc.Managed {
+	if state.role > RoleStopped && !rsc.Managed {
 		h.want(Want{Kind: WantScore, Res: r, Node: n, Score: int32(score.Infinity), Reason: "unmanaged and active here"})
 	}
 }
 
-// activate notes that a resource is active on a node, and with it what it is in.
+// activate records that r is active on n, and so are the group, clone or bundle that contain it.
 func (h *historyReader) activate(r ResID, n NodeID, role Role) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
 	rsc.Role = max(rsc.Role, role) // what is promoted on one of several nodes has to be demoted
@@ -91,11 +92,11 @@ func (h *historyReader) activeOnLostNode(r ResID, n NodeID) {
 		node.Unseen = true
 		why = h.Resources[r].ID + activeBehindLost
 	}
-	h.reset(n, why)
+	h.resetNode(n, why)
 }
 
-// reset requests the fencing of a node. For a guest it restarts the container instead, unless the guest is in maintenance.
-func (h *historyReader) reset(n NodeID, why string) {
+// resetNode requests the fencing of a node. For a guest it restarts the container instead, unless the guest is in maintenance.
+func (h *historyReader) resetNode(n NodeID, why string) {
 	node := &h.Nodes[n]
 	guest := h.guestOf(node)
 	if guest != NoRes && node.Maintenance {

@@ -8,26 +8,27 @@ func (h *historyReader) deriveRemoteState(n *Node) bool {
 		return false
 	}
 	conn := &h.Resources[n.Connection]
-	up := conn.IsActive()
-	n.Maintenance = n.Maintenance || !conn.Managed && (up || n.Kind == Remote)
-	if up {
-		if asked := n.Attributes["shutdown"]; asked != "" && asked != "0" || conn.Orphan {
+	connected := conn.IsActive()
+	n.Maintenance = n.Maintenance || !conn.Managed && (connected || n.Kind == Remote)
+	if connected {
+		if shutdownAt := n.Attributes["shutdown"]; shutdownAt != "" && shutdownAt != "0" || conn.Orphan {
 			conn.NextRole, conn.NextRoleReason = RoleStopped, "remote shutdown"
 		}
 		n.Shutdown = conn.NextRole == RoleStopped
 	}
-	n.Online = up && !conn.Failed && !n.Unclean
-	if conn.Container == NoRes {
-		return up
+	n.Online = connected && !conn.Failed && !n.Unclean
+	if conn.Container == NoRes { // a remote node; the rest applies to guest nodes
+		return connected
 	}
-	guest := &h.Resources[conn.Container]
-	if !guest.Failed && !guest.IsActive() {
+	container := &h.Resources[conn.Container]
+	if !container.Failed && !container.IsActive() {
 		n.Online = false
 		return false
 	}
 	online := func(host NodeID) bool { return h.Nodes[host].Online }
-	if guest.Failed || up && !(slices.ContainsFunc(guest.Active, online) && slices.ContainsFunc(conn.Active, online)) {
+	hostsOnline := slices.ContainsFunc(container.Active, online) && slices.ContainsFunc(conn.Active, online)
+	if container.Failed || connected && !hostsOnline {
 		n.Online, n.RemoteReset = false, true
 	}
-	return up
+	return connected
 }

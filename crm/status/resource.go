@@ -30,7 +30,7 @@ type Resource struct {
 	// Instance is the instance number as text ("0"), "" for what is no clone instance.
 	Instance string
 
-	// What the effective meta attributes say.
+	// These fields come from the configuration, mostly from the effective meta attributes.
 	Meta               map[string]string
 	Priority           int32
 	Stickiness         int32
@@ -44,7 +44,7 @@ type Resource struct {
 	Critical           bool
 	AllowMigrate       bool
 	Notify             bool
-	Unique             bool
+	Unique             bool // not an instance of an anonymous clone (globally-unique=false)
 	Promotable         bool
 	NeedsQuorum        bool
 	NeedsFencing       bool
@@ -55,14 +55,14 @@ type Resource struct {
 	Internal           bool // made by a bundle or a guest, not configured
 	Utilization        map[string]int
 	ExternalIP         string // of a bundle's member
-	NodesThen          int    // how many nodes existed when the resource was made: those it may use by default
+	NodesThen          int    // the number of nodes when the resource was created; by default it may use only those
 	// Clone is set for clones, Bundle for bundles.
 	Clone  *CloneOptions
 	Bundle *BundleState
 
-	// What the history says.
+	// These fields come from the operation history.
 	Role           Role
-	NextRole       Role // as far as target-role and failures decide it; RoleUnknown: open
+	NextRole       Role // the role limit set by target-role or a failure; RoleUnknown if there is none
 	NextRoleReason string
 	Active         []NodeID // where it is active, in the order found
 	Known          NodeSet  // where its state is known
@@ -72,7 +72,7 @@ type Resource struct {
 	FailureIgnored bool
 	Blocked        bool // must be left alone because of a failure
 	StartPending   bool
-	Locked         NodeID // the node a shutdown lock holds it for, NoNode without one
+	Locked         NodeID // the node for which a shutdown lock reserves it, or NoNode
 	// PendingTask is the operation in progress ("start"), PendingNode where; "" if none.
 	PendingTask string
 	PendingNode NodeID
@@ -82,7 +82,7 @@ type Resource struct {
 	PartialSource, PartialTarget NodeID
 	// Dangling are the sources of migrations whose stop is still missing, latest first.
 	Dangling []NodeID
-	// Container is the resource this one lives in, Fillers those living in this one.
+	// Container is the resource inside which this one runs, such as a VM. Fillers are the resources that run inside this one.
 	Container ResID
 	Fillers   []ResID
 }
@@ -96,7 +96,7 @@ func (r *Resource) IsActive() bool { return len(r.Active) > 0 }
 // ActiveOn reports whether the resource is active on the node.
 func (r *Resource) ActiveOn(n NodeID) bool { return slices.Contains(r.Active, n) }
 
-// CloneOptions are a clone's numbers.
+// CloneOptions holds the settings of a clone, such as clone-max.
 type CloneOptions struct {
 	effective.Clone
 	// Member is the configured resource that is cloned.

@@ -8,9 +8,10 @@ import (
 	"systole/resources"
 )
 
-// This file decides when failure-retry lifts the ban that failures have caused (DESIGN.md, "Retries").
+// This file implements the failure-retry meta attribute: after a pause, it lifts the ban that a resource's failures have caused
+// on a node, so that the resource is started there again. The pause doubles with each further failure.
 
-// mostDoublings bounds the back-off: a repair that nobody reports is found after 16 times failure-retry at the latest.
+// mostDoublings limits the back-off to 16 times failure-retry.
 const mostDoublings = 4
 
 // ClockTolerance is how far the clocks of two nodes may differ before one of them counts as wrong.
@@ -20,8 +21,8 @@ const ClockTolerance = time.Minute
 type retry struct {
 	res   ResID
 	node  NodeID
-	wants []int  // the bans in Wants that belong to it, while the status is being made
-	bans  []Want // those that were taken out of Wants
+	wants []int  // the indexes of its bans in Status.Wants; valid only during Unpack
+	bans  []Want // the bans that liftBans has removed from Status.Wants
 	stage retryStage
 	at    time.Time // when the pause ends
 }
@@ -36,13 +37,13 @@ const (
 	retried                    // it runs again
 )
 
-func stageOf(b *replayState) retryStage {
+func stageOf(state *replayState) retryStage {
 	switch {
-	case b.onFail == OnFailRestart:
+	case state.onFail == OnFailRestart:
 		return stopping
-	case b.onFail != OnFailIgnore:
+	case state.onFail != OnFailIgnore:
 		return held
-	case b.role > RoleStopped:
+	case state.role > RoleStopped:
 		return retried
 	}
 	return pausing
@@ -52,8 +53,8 @@ func stageOf(b *replayState) retryStage {
 // past if the retry is due; constraints may still prevent the start. It is zero if no retry is planned.
 func (s *Status) NextRetry(r ResID, n NodeID) (at time.Time) {
 	for _, x := range s.retries {
-		meant := s.alike(r, x.res) && (n == NoNode || n == x.node)
-		if meant && s.planned(x) && (at.IsZero() || x.at.Before(at)) {
+		matches := s.alike(r, x.res) && (n == NoNode || n == x.node)
+		if matches && s.planned(x) && (at.IsZero() || x.at.Before(at)) {
 			at = x.at
 		}
 	}
@@ -76,7 +77,8 @@ type Retry struct {
 	Node NodeID
 }
 
-// DueRetries returns those whose pause is over. Their bans are lifted, but the scheduler may keep some with [Status.WithOnly].
+// DueRetries returns the retries whose pause is over. Their bans are lifted, but the scheduler may restore some with
+// [Status.WithOnly].
 func (s *Status) DueRetries() (due []Retry) {
 	for _, x := range s.retries {
 		if s.due(x) {
@@ -117,19 +119,19 @@ func (s *Status) planned(x retry) bool {
 	rsc := &s.Resources[x.res]
 	wanted := rsc.Managed && !rsc.Orphan && rsc.roleLimit() != RoleStopped
 	waits := x.stage == stopping || x.stage == pausing
-	return waits && wanted && s.Nodes[x.node].keepsResources() && !s.servedElsewhere(x)
+	return waits && wanted && s.Nodes[x.node].acceptsResources() && !s.servedElsewhere(x)
 }
 
-func (n *Node) keepsResources() bool {
+func (n *Node) acceptsResources() bool {
 	return n.usable() && !n.Standby && !n.Shutdown && !n.Maintenance
 }
 
-// servedElsewhere reports whether a retry could pull something that works away from another node.
+// servedElsewhere reports whether the resource, or enough instances of its clone, run on other nodes, so that no retry is needed.
 func (s *Status) servedElsewhere(x retry) bool {
 	top := &s.Resources[s.Top(x.res)]
 	others := 0
 	for _, n := range top.Active {
-		if n != x.node && s.Nodes[n].keepsResources() {
+		if n != x.node && s.Nodes[n].acceptsResources() {
 			others++
 		}
 	}
@@ -139,13 +141,13 @@ func (s *Status) servedElsewhere(x retry) bool {
 	return others > 0
 }
 
-// noteRetry remembers a ban by failures. The wants from firstWant on come from this resource's history on the node.
-func (h *historyReader) noteRetry(r ResID, n NodeID, b *replayState, firstWant int) {
+// noteRetry records a retry if failures have banned r from n. Wants[firstWant:] are the requests from this history.
+func (h *historyReader) noteRetry(r ResID, n NodeID, state *replayState, firstWant int) {
 	rsc := &h.Resources[r]
-	if rsc.FailureRetry <= 0 || b.failed == nil || rsc.FenceDevice || rsc.RemoteConnection || h.Bundled(r) {
+	if rsc.FailureRetry <= 0 || state.failed == nil || rsc.FenceDevice || rsc.RemoteConnection || h.Bundled(r) {
 		return
 	}
-	x := retry{res: r, node: n, stage: stageOf(b)}
+	x := retry{res: r, node: n, stage: stageOf(state)}
 	for i := firstWant; i < len(h.Wants); i++ {
 		if h.Wants[i].Origin == PermanentError {
 			x.wants = append(x.wants, i)
@@ -153,16 +155,16 @@ func (h *historyReader) noteRetry(r ResID, n NodeID, b *replayState, firstWant i
 	}
 	count, last := h.ev.FailCount(r, n, true, false, nil)
 	tooOften := rsc.MigrationThreshold > 0 && count >= rsc.MigrationThreshold
-	stopFailed := b.failed.task == resources.ActionStop || h.ev.TimesFailed(r, n, resources.ActionStop) > 0
+	stopFailed := state.failed.task == resources.ActionStop || h.ev.TimesFailed(r, n, resources.ActionStop) > 0
 	if stopFailed || !tooOften && x.wants == nil {
 		return
 	}
-	doublings := h.ev.TimesFailed(r, n, b.failed.task)
-	if b.failed.task != resources.ActionStart && x.wants == nil {
-		doublings -= rsc.MigrationThreshold
+	doublings := h.ev.TimesFailed(r, n, state.failed.task)
+	if state.failed.task != resources.ActionStart && x.wants == nil {
+		doublings -= rsc.MigrationThreshold // the back-off begins only when the threshold is reached
 	}
 	pause := max(WholeSeconds(rsc.FailureRetry), time.Second) << min(max(doublings, 0), mostDoublings)
-	x.at = time.Unix(max(last.Unix(), b.failed.changed), 0).In(h.Now.Location()).Add(pause)
+	x.at = time.Unix(max(last.Unix(), state.failed.changed), 0).In(h.Now.Location()).Add(pause)
 	if x.at.Sub(h.Now) > pause+ClockTolerance { // a wrong clock has dated the failure, so its age is unknown
 		x.at = undatedRetry(h.Now)
 	}
@@ -191,7 +193,7 @@ func (ev *Evaluator) TimesFailed(r ResID, n NodeID, task resources.Action) int32
 	return int32(total)
 }
 
-// liftBans drops the bans by exit codes whose pause is over, and asks for a recheck at the end of the other pauses.
+// liftBans removes the bans for permanent errors whose pause is over, and requests a recheck at the end of the other pauses.
 func (m *builder) liftBans() {
 	for at, x := range slices.Backward(m.retries) {
 		switch {

@@ -33,17 +33,16 @@ type Status struct {
 	Tickets []Ticket
 	// Failures are the failed operations worth showing, in the order found.
 	Failures []Failure
-	// Quorum is whether the partition has it; DC the node that decided, NoNode if unknown.
+	// Quorum is true if this partition has quorum. DC is the designated controller, or NoNode if unknown.
 	Quorum bool
 	DC     NodeID
-	// Blocked and Disabled count the primitives that may not act because of failure, or are disabled by target-role.
+	// Instances counts the primitives, Blocked those that a failure has blocked, and Disabled those disabled by target-role.
 	Blocked, Disabled int
-	// Instances is how many primitives there are to count those against.
-	Instances int
+	Instances         int
 	// HaveFencing is whether any fencing device (or a watchdog) exists, HaveRemotes any remote or guest node,
 	// Unfencing whether any resource asks for unfencing.
 	HaveFencing, HaveRemotes, Unfencing bool
-	// RecheckBy is the next moment at which the same CIB may read differently, but for the cluster's options; zero if never.
+	// RecheckBy is when a rule or timeout may next change this status; zero if never. For the cluster options, see Options.Until.
 	RecheckBy time.Time
 	// Expired are recurring operations whose failure failure-timeout has let expire: they must be scheduled again.
 	Expired []*cib.Element
@@ -83,13 +82,13 @@ type WantKind uint8
 
 // The kinds of want, in no order.
 const (
-	WantStop      WantKind = iota // stop the resource on the node, or where it is without one
+	WantStop      WantKind = iota // stop the resource on the node; with NoNode, wherever it runs
 	WantDemote                    // demote it there
 	WantRecurring                 // a recurring operation is active there
 	WantClear                     // clear its fail count there
 	WantForget                    // delete its history there
 	WantFence                     // fence the node, if something else needs it
-	WantScore                     // add Score to the resource on the node, or everywhere without one
+	WantScore                     // add Score to the resource on the node; with NoNode, on all nodes
 	WantBanAll                    // forget all scores and ban it everywhere
 )
 
@@ -106,7 +105,7 @@ type Want struct {
 	Origin         BanOrigin
 }
 
-// BanOrigin says what has led to a ban, for programs; the reason says it to people.
+// BanOrigin classifies the cause of a ban for programs. Want.Reason describes it for people.
 type BanOrigin uint8
 
 // The origins.
@@ -152,8 +151,7 @@ func (s *Status) Top(r ResID) ResID {
 // Bundled reports whether the resource lives inside a bundle.
 func (s *Status) Bundled(r ResID) bool { return s.Resources[s.Top(r)].Parent != NoRes }
 
-// CurrentNode returns where a resource should be taken to be active. Of several nodes the source of a live migration that is half
-// done comes first.
+// CurrentNode returns the node on which a resource counts as running, or NoNode. During a live migration, that is the source.
 func (s *Status) CurrentNode(r ResID) NodeID {
 	if rsc := &s.Resources[r]; rsc.PartialSource != NoNode && rsc.ActiveOn(rsc.PartialSource) {
 		return rsc.PartialSource
@@ -161,8 +159,8 @@ func (s *Status) CurrentNode(r ResID) NodeID {
 	return s.Foremost(r)
 }
 
-// Foremost returns the first node on which a resource is active, whatever has become of a migration; for one that does not require fencing,
-// the first clean one.
+// Foremost is like CurrentNode, but ignores migrations. It returns the first node on which the resource is active. For a resource
+// that does not require fencing, it prefers a node that is online and clean.
 func (s *Status) Foremost(r ResID) NodeID {
 	rsc := &s.Resources[r]
 	if !rsc.NeedsFencing {
@@ -187,7 +185,7 @@ func (s *Status) CanFence(n NodeID) bool {
 	node := &s.Nodes[n]
 	if guest := s.guestOf(node); guest != NoRes {
 		for _, host := range slices.Concat(s.Resources[guest].Active, s.Resources[node.Connection].Active) {
-			if h := &s.Nodes[host]; !h.Online && (h.Kind == Guest || !s.CanFence(host)) { // guests hold no guests
+			if h := &s.Nodes[host]; !h.Online && (h.Kind == Guest || !s.CanFence(host)) { // guests cannot be nested
 				return false
 			}
 		}
@@ -199,7 +197,7 @@ func (s *Status) CanFence(n NodeID) bool {
 	case s.Quorum || s.Options.NoQuorum == NoQuorumIgnore:
 		return true
 	case node.Kind == Remote:
-		// Another partition may have taken it over, unless there is none.
+		// Without quorum, another partition may have taken over the remote node, unless all cluster nodes are online.
 		return s.Options.Truth("fence-remote-without-quorum") || !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Kind == Member && !n.Online })
 	}
 	return node.Online

@@ -1,6 +1,7 @@
 package status
 
-// This file has the tables with which replay.go and reaction.go interpret the results of operations.
+// This file has the lookup tables that turn the result of an agent's operation into the state of its resource: the role that an
+// exit code implies, which errors are permanent, and what a failure leads to. replay.go and reaction.go use them.
 
 import (
 	"slices"
@@ -11,10 +12,10 @@ import (
 // probe stands for a monitor without an interval in these tables.
 const probe resources.Action = "probe"
 
-// codeMeaning is what an exit code says about the resource.
+// codeMeaning is the state of the resource that an agent's exit code implies.
 type codeMeaning struct {
-	role       Role // RoleUnknown: the resource may be active
-	conclusive bool // for a probe, the code is an answer and not a failure
+	role       Role // RoleUnknown if the code is a plain error, after which the resource may still be active
+	conclusive bool // a probe with this code has succeeded: it has found out the resource's state
 }
 
 // codeMeanings has the exit codes that reveal a role. Any other code is treated like ErrGeneric.
@@ -41,13 +42,13 @@ var statusCodes = map[resources.Status]resources.Code{
 	resources.StatusNotInstalled:  resources.ErrInstalled,
 }
 
-// errorScope says where a failed operation cannot succeed: OCF's soft, hard and fatal errors.
+// errorScope says on which nodes a failed operation would fail again. OCF calls these soft, hard and fatal errors.
 type errorScope uint8
 
 const (
-	transient  errorScope = iota // it may work the next time
-	thisNode                     // never on this node
-	everywhere                   // on no node
+	transient  errorScope = iota // soft: a retry may succeed
+	thisNode                     // hard: it will keep failing on this node
+	everywhere                   // fatal: it will fail on every node
 )
 
 // permanentErrors lists the exit codes for which a retry will not help. A row without tasks applies to all operations.
@@ -73,19 +74,21 @@ func scopeOf(e *entry) errorScope {
 	return transient
 }
 
-// resolution is the degree to which a successful operation resolves earlier failures. Each level includes the lower ones.
+// resolution ranks successful operations by which earlier failures they clear. A failure is cleared by the level in its
+// consequence.endsWith, or a higher one. For example, a demote clears a failure with on-fail=demote, but not one with
+// on-fail=restart.
 type resolution uint8
 
 const (
-	unresolved resolution = iota
-	demotion              // the resource was demoted as asked
-	recovery              // it was started or stopped as asked, or the monitor that failed found it well
-	inactive              // it does not run
+	unresolved resolution = iota // the operation clears no failure
+	demotion                     // a demote succeeded
+	recovery                     // a start, stop, promote or migrate_from succeeded, or the monitor that had failed succeeded again
+	inactive                     // the agent reported "not running"
 )
 
 type outcome struct {
-	role     Role
-	resolves resolution
+	role     Role       // the role after the operation
+	resolves resolution // which earlier failures it clears
 }
 
 // succeeded gives the role and resolution after each successful operation. For a monitor, the exit code decides.
@@ -99,18 +102,19 @@ var succeeded = map[resources.Action]outcome{
 
 // failureRule says in which state a failed operation leaves the resource.
 type failureRule struct {
-	task           resources.Action
-	onFail         OnFail // the row counts only for this reaction; OnFailIgnore: for any
-	role           Role   // RoleUnknown: the role follows from the exit code
-	next           Role   // what the resource is to be next, RoleUnknown if that stays open
-	avoid, ignored bool   // ban it from the node; set Resource.FailureIgnored
-	why            string
+	task    resources.Action
+	onFail  OnFail // the rule applies only with this on-fail setting; OnFailIgnore, the zero value, matches any
+	role    Role   // the role assumed after the failure; RoleUnknown keeps the one that the exit code implies
+	next    Role   // the role to which the resource must be taken; RoleUnknown for no limit
+	ban     bool   // ban the resource from the node
+	ignored bool   // set Resource.FailureIgnored
+	why     string // the reason that is shown for ban or next
 }
 
 // failureRules are tried from the top, and the first match wins.
 var failureRules = []failureRule{
-	{task: resources.ActionStop, onFail: OnFailRestartContainer, role: RoleStopped, ignored: true}, // it goes down with its container
-	{task: resources.ActionStop, avoid: true, why: "stop failed here"},
+	{task: resources.ActionStop, onFail: OnFailRestartContainer, role: RoleStopped, ignored: true}, // the container's restart stops it
+	{task: resources.ActionStop, ban: true, why: "stop failed here"},
 	{task: resources.ActionPromote, role: RolePromoted, next: RoleUnpromoted, why: "failure"},
 	{task: resources.ActionDemote, onFail: OnFailBlock, role: RolePromoted, next: RoleStopped, why: "demote with on-fail=block"},
 	{task: resources.ActionDemote, role: RoleUnpromoted},
@@ -121,10 +125,10 @@ var pendingRoles = map[resources.Action]Role{resources.ActionStart: RoleStarted,
 
 // consequence is the effect of an unresolved failure on the resource. [historyReader.react] has the effects on the node.
 type consequence struct {
-	failed, needStop, blocked bool
-	outlastsStop              bool       // a stop does not end the failure
-	endsWith                  resolution // the least resolution that ends the failure
-	wants                     []WantKind
+	failed, needStop, blocked bool       // these set Resource.Failed, StopIfFailed and Blocked
+	outlastsStop              bool       // failed and needStop apply even if the resource is no longer running
+	endsWith                  resolution // the lowest resolution that clears the failure
+	wants                     []WantKind // the actions to request while the resource is active
 }
 
 var consequences = [...]consequence{

@@ -18,7 +18,7 @@ const newestFeatureSet = "3.20.5"
 func Unpack(root *cib.Element, now time.Time) *Status { return (*Memory)(nil).Unpack(root, now) }
 
 // Unpack is like the function [Unpack], but uses and updates the cache.
-func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
+func (cache *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	s := &Status{Source: root, Config: &model.Config{Source: root}, Now: now, DC: NoNode, names: names{
 		nodes: map[string]NodeID{}, nodeIDs: map[string]NodeID{}, resources: map[string]ResID{},
 	}}
@@ -38,9 +38,10 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	}
 
 	m := &builder{Status: s, ev: s.Evaluator()}
-	if m.ev.Memory = known; known != nil {
-		known.begin(root, now)
-		defer known.end(s)
+	m.ev.Memory = cache
+	if cache != nil {
+		cache.begin(root, now)
+		defer cache.end(s)
 	}
 	m.make()
 	m.tickets()
@@ -85,7 +86,7 @@ func (m *builder) count() {
 		}
 		for _, n := range r.Active {
 			m.Nodes[n].Priority += r.Priority
-			if guest := m.guestOf(&m.Nodes[n]); guest != NoRes { // its host answers for it, too
+			if guest := m.guestOf(&m.Nodes[n]); guest != NoRes { // a resource on a guest node also counts for the guest's host
 				for _, host := range m.Resources[guest].Active {
 					m.Nodes[host].Priority += r.Priority
 				}

@@ -33,7 +33,7 @@ func CompareNames(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// cutNumber takes the digits off the front of a text, without zeros in front.
+// cutNumber splits s into its leading digits, without leading zeros, and the rest.
 func cutNumber(s string) (number, rest string) {
 	rest = strings.TrimLeft(s, digits)
 	return strings.TrimLeft(s[:len(s)-len(rest)], "0"), rest
@@ -62,7 +62,7 @@ func MergeSort[T any](list []T, compare func(a, b T) int) {
 	}
 }
 
-// amounts reads utilization: whole numbers by name.
+// amounts parses utilization values as integers.
 func amounts(values map[string]string) map[string]int {
 	out := make(map[string]int, len(values))
 	for name, value := range values {

@@ -25,7 +25,7 @@ type Kind uint8
 // The kinds of action, with the name of their element in the XML graph.
 const (
 	KindResource Kind = iota + 1 // rsc_op: an executor runs a resource agent
-	KindPseudo                   // pseudo_event: nobody; it only orders others
+	KindPseudo                   // pseudo_event: nothing is executed; it only orders other actions
 	KindCluster                  // crm_event: the cluster itself: fencing, shutdown, clearing a fail count
 )
 
@@ -56,7 +56,7 @@ type Resource struct {
 	// ID is the name in the node's history: the instance name ("db:1") for unique
 	// clones, the name without number for anonymous ones.
 	ID string
-	// LongID is the instance name with its number where ID is without; else "".
+	// LongID is the instance name with its number ("db:1") if ID lacks the number; else "".
 	LongID string
 	Class  string
 	// Provider is "" for every class but ocf.
@@ -134,18 +134,17 @@ func (a *Action) Nodes() []string {
 // UniqueKey distinguishes actions on different instances of a clone: InternalKey where there is one, else Key.
 func (a *Action) UniqueKey() string { return cmp.Or(a.InternalKey, a.Key) }
 
-// Synapse is one action with what must have happened before it. (Pacemaker's synapses
-// may hold several actions and never do.)
+// Synapse is Pacemaker's term for an action together with the actions that it waits for.
 type Synapse struct {
 	Action *Action
 	// Inputs are the actions that must be confirmed first, in the order the XML graph names them.
 	Inputs []ActionID
-	// Priority lets a synapse go on after an abort of lower priority; 0 for most.
+	// Priority lets the action start even after an abort, unless the abort's priority is higher. It is 0 for most.
 	Priority int
 }
 
-// Options are the facts about the whole graph that its executor needs. Times are kept
-// as the CIB writes them ("60s", "2min") so that the XML graph repeats them; see [Graph.ClusterDelay].
+// Options are the settings for executing a graph. Durations are kept as text ("60s", "2min"), so that the XML graph repeats them
+// as configured. [Graph.Patience] parses them.
 type Options struct {
 	ClusterDelay       string // property cluster-delay
 	FencingTimeout     string // property stonith-timeout (fencing-timeout)
@@ -163,8 +162,7 @@ type Options struct {
 type Graph struct {
 	Options
 	Synapses []Synapse
-	// Drawing is the plan for people (DOT): with what cannot run and every ordering.
-	Drawing Drawing
+	Drawing  Drawing // the plan as a diagram (DOT), including the actions that cannot run
 }
 
 // Action finds an action by number, nil when the graph does not run it.

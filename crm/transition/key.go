@@ -11,9 +11,8 @@ import (
 
 func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// SplitOpKey takes RESOURCE_TASK_INTERVALMS apart; resource names may contain
-// underscores, and so may the tasks migrate_to, migrate_from and the notifications'
-// pre_notify_TASK, post_notify_TASK, confirmed-… forms.
+// SplitOpKey parses RESOURCE_TASK_INTERVALMS, such as "my_db_migrate_to_0". Resource names may contain underscores, and so do the
+// tasks migrate_to, migrate_from, clear_failcount and those of notifications, such as pre_notify_start.
 func SplitOpKey(key string) (resource, task string, interval time.Duration, ok bool) {
 	i := strings.LastIndexByte(key, '_')
 	if i <= 0 {
@@ -48,7 +47,7 @@ type Key struct {
 	Action     ActionID
 	Transition int
 	TargetRC   resources.Code // the return code that means "as expected"
-	UUID       string         // of the DC's term that made the graph
+	UUID       string         // identifies the term of office of the DC (designated controller) that made the graph
 }
 
 // String returns the form stored in lrm_rsc_op.
@@ -65,26 +64,19 @@ func ParseKey(s string) (Key, error) {
 	if !ok1 || !ok2 || !ok3 || strings.Contains(uuid, ":") {
 		return Key{}, fmt.Errorf("transition key %q: expected ACTION:TRANSITION:TARGET-RC:UUID", s)
 	}
-	var k Key
-	for _, f := range []struct {
-		text, name string
-		set        func(int)
-	}{
-		{action, "action", func(n int) { k.Action = ActionID(n) }},
-		{transition, "transition", func(n int) { k.Transition = n }},
-		{target, "target return code", func(n int) { k.TargetRC = resources.Code(n) }},
-	} {
-		n, err := strconv.Atoi(f.text)
+	names := [...]string{"action", "transition", "target return code"}
+	var numbers [len(names)]int
+	for i, text := range [...]string{action, transition, target} {
+		n, err := strconv.Atoi(text)
 		if err != nil {
-			return Key{}, fmt.Errorf("transition key %q: %s %q is not a number", s, f.name, f.text)
+			return Key{}, fmt.Errorf("transition key %q: %s %q is not a number", s, names[i], text)
 		}
-		f.set(n)
+		numbers[i] = n
 	}
-	k.UUID = uuid
-	return k, nil
+	return Key{Action: ActionID(numbers[0]), Transition: numbers[1], TargetRC: resources.Code(numbers[2]), UUID: uuid}, nil
 }
 
-// Magic is a transition key with its answer: OP-STATUS:RC;KEY (Pacemaker's transition-magic).
+// Magic is a transition key with the action's result: OP-STATUS:RC;KEY (Pacemaker's transition-magic).
 type Magic struct {
 	Status resources.Status
 	RC     resources.Code

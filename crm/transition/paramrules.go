@@ -15,11 +15,9 @@ import (
 // ParamRules says what a change of an agent's parameters needs.
 type ParamRules struct {
 	// Reload is the action that takes over changed parameters without a restart; "" if the agent has none.
-	Reload resources.Action
-	// restart are the parameters whose change always needs a restart.
-	restart []string
-	// private are the parameters that reports must hide.
-	private []string
+	Reload  resources.Action
+	restart []string // the parameters whose change always needs a restart
+	private []string // the parameters that reports must hide
 }
 
 // secretNames are the parameters that count as private if an agent's metadata does not mark any.
@@ -61,9 +59,9 @@ func NewParamRules(m *resources.Metadata) ParamRules {
 	return out
 }
 
-// Digests returns the attributes of an lrm_rsc_op by which the scheduler finds out what a change of
-// parameters calls for: op-digest of all; where the agent can reload, the list of those that
-// need a restart and their digest; where some are private, their list and the digest of the others.
+// Digests returns the lrm_rsc_op attributes by which the scheduler later classifies a parameter change. op-digest covers all
+// parameters. If the agent can reload, op-force-restart lists those that need a restart, and op-restart-digest covers them. If
+// some are private, op-secure-params lists those, and op-secure-digest covers the rest.
 func (m ParamRules) Digests(op resources.Op) map[string]string {
 	out := map[string]string{"op-digest": opDigest(op)}
 	if m.Reload != "" && op.Interval == 0 {
@@ -94,7 +92,7 @@ func list(names []string) string {
 	return " " + strings.Join(append(slices.Clone(names), ""), " ")
 }
 
-// only returns the operation with those of its parameters.
+// only returns a copy of op with only the parameters that keep accepts.
 func only(op resources.Op, keep func(name string) bool) resources.Op {
 	op.Params = maps.Clone(op.Params)
 	maps.DeleteFunc(op.Params, func(name, _ string) bool { return !keep(name) })

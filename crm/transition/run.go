@@ -10,7 +10,7 @@ import (
 	"systole/resources"
 )
 
-// Infinity is the abort priority that stops everything but synapses of the same priority.
+// Infinity is the highest priority. After an abort with this priority, only actions that also have it are still started.
 const Infinity = 1_000_000
 
 // State says how far a run has come.
@@ -56,10 +56,9 @@ const (
 	ActionFailed
 )
 
-// Run walks one graph. It is a state machine without clock or goroutine: callers start
-// what [Run.Ready] yields, pass the outcome to [Run.Confirm], and call [Run.Expire] when
-// [Run.Deadline] has come. Each pass costs what it starts, not the size of the graph.
-// Not safe for concurrent use.
+// Run tracks the execution of one graph. It is a state machine without clock or goroutine: callers start the actions that
+// [Run.Ready] yields, pass each outcome to [Run.Confirm], and call [Run.Expire] at [Run.Deadline]. A synapse is an action with
+// its inputs, the actions that it waits for. A Run is not safe for concurrent use.
 type Run struct {
 	graph      *Graph
 	position   map[ActionID]int // index of the synapse
@@ -71,16 +70,16 @@ type Run struct {
 	inPass             bool
 	cursor             int // the synapse that this pass has examined last
 
-	flight     []Pending
-	migrations map[string]int   // node → migrations in flight
-	jobs       map[string]int   // node → resource actions in flight
-	bounds     map[string]int   // node → how many of them may be; none is no bound
-	held       map[string]queue // node → synapses that wait only because of its bound
-	beside     int              // resource actions of other runs
-	counts     Counts
-	abort      *Abort
-	failed     bool
-	terminated bool
+	pending      []Pending
+	migrations   map[string]int   // node → migrations in flight
+	jobs         map[string]int   // node → resource actions in flight
+	bounds       map[string]int   // node → the limit on jobs; a node without an entry has no limit
+	held         map[string]queue // node → synapses that wait only because of its bound
+	otherRunJobs int              // resource actions of other runs that count against batch-limit
+	counts       Counts
+	abort        *Abort
+	failed       bool
+	terminated   bool
 }
 
 type progress uint8
@@ -128,12 +127,9 @@ func NewRun(g *Graph) *Run {
 	return r
 }
 
-// Ready makes one pass over the graph in synapse order and yields each action that may
-// start now; a yielded action is in flight. An action confirmed inside the loop counts
-// at once for the synapses behind it and, for those before it, in the next pass:
-// driving passes until one yields nothing, confirming each action where it is yielded,
-// gives the order of the simulator's "Executing Cluster Transition". Pseudo-actions are
-// yielded like others; the caller confirms them at once.
+// Ready makes one pass over the graph in synapse order, and yields each action that may start now, marking it as in flight. If
+// the caller confirms an action inside the loop, dependents later in the graph are yielded in the same pass, and earlier ones in
+// the next. The simulator's output order relies on this. The caller must confirm pseudo-actions at once.
 func (r *Run) Ready(now time.Time) iter.Seq[*Action] {
 	return func(yield func(*Action) bool) {
 		r.thisPass, r.nextPass = r.nextPass, r.thisPass[:0]
@@ -192,7 +188,7 @@ func (r *Run) Working() int {
 	return count
 }
 
-// worker returns the node whose executor has the work of a resource action; "" for other actions.
+// worker returns the cluster node that executes a resource action, or "" for other kinds of action.
 func (a *Action) worker() string {
 	if a.Kind != KindResource {
 		return ""
@@ -215,7 +211,7 @@ func (r *Run) release(node string) {
 	r.held[node] = q
 }
 
-// ready gives a synapse with all inputs met to this pass, or to the next if this one is past it.
+// ready queues a synapse whose inputs are met: for the current pass, or for the next if the cursor has already passed it.
 func (r *Run) ready(i int) {
 	if r.inPass && i > r.cursor {
 		r.thisPass.push(i)
@@ -224,7 +220,7 @@ func (r *Run) ready(i int) {
 	}
 }
 
-// endPass keeps for the next pass what a loop left early did not reach.
+// endPass moves the synapses that were not reached, because the caller left the loop early, to the next pass.
 func (r *Run) endPass() {
 	r.inPass = false
 	for _, i := range r.thisPass {
@@ -260,7 +256,7 @@ func (r *Run) batch(next *Action) int {
 	if next.Fences() {
 		return r.counts.InFlight
 	}
-	return r.counts.InFlight + r.beside
+	return r.counts.InFlight + r.otherRunJobs
 }
 
 // Beside counts an action of another run against the limits of this one, for as long as this one lasts.
@@ -268,7 +264,7 @@ func (r *Run) Beside(a *Action) {
 	if a.Kind != KindResource {
 		return
 	}
-	r.beside++
+	r.otherRunJobs++
 	r.jobs[a.worker()]++
 	for _, node := range a.migrationNodes() {
 		r.migrations[node]++
@@ -296,7 +292,7 @@ func (r *Run) start(i int, now time.Time) {
 	for _, node := range a.migrationNodes() {
 		r.migrations[node]++
 	}
-	r.flight = append(r.flight, Pending{Action: a, Since: now, Deadline: now.Add(r.graph.Patience(a))})
+	r.pending = append(r.pending, Pending{Action: a, Since: now, Deadline: now.Add(r.graph.Patience(a))})
 }
 
 // Confirm records the outcome of an action in flight. It reports false, and changes
@@ -308,7 +304,7 @@ func (r *Run) Confirm(id ActionID, o Outcome) bool {
 		return false
 	}
 	a := r.graph.Synapses[i].Action
-	r.flight = slices.DeleteFunc(r.flight, func(p Pending) bool { return p.Action == a })
+	r.pending = slices.DeleteFunc(r.pending, func(p Pending) bool { return p.Action == a })
 	r.counts.InFlight--
 	for _, node := range a.migrationNodes() {
 		r.migrations[node]--
@@ -328,7 +324,8 @@ func (r *Run) Confirm(id ActionID, o Outcome) bool {
 	r.progress[i] = confirmed
 	r.counts.Confirmed++
 	for _, d := range r.dependents[i] {
-		if r.unmet[d]--; r.unmet[d] == 0 {
+		r.unmet[d]--
+		if r.unmet[d] == 0 {
 			r.ready(d)
 		}
 	}
@@ -358,7 +355,7 @@ func (r *Run) Terminate(cause string) {
 	}
 	r.Abort(Abort{Priority: Infinity, Cause: cause})
 	r.terminated = true
-	r.flight = nil
+	r.pending = nil
 }
 
 func (r *Run) State() State {
@@ -394,24 +391,24 @@ func (r *Run) Awaits(id ActionID) bool {
 }
 
 // InFlight returns the actions started and not confirmed, in the order they were started.
-func (r *Run) InFlight() []Pending { return slices.Clone(r.flight) }
+func (r *Run) InFlight() []Pending { return slices.Clone(r.pending) }
 
 // Counts sums up the run for the log.
 func (r *Run) Counts() Counts { return r.counts }
 
 // Deadline returns the earliest deadline of an action in flight.
 func (r *Run) Deadline() (time.Time, bool) {
-	if len(r.flight) == 0 {
+	if len(r.pending) == 0 {
 		return time.Time{}, false
 	}
-	return slices.MinFunc(r.flight, func(a, b Pending) int { return cmp.Compare(a.Deadline.UnixNano(), b.Deadline.UnixNano()) }).Deadline, true
+	return slices.MinFunc(r.pending, func(a, b Pending) int { return cmp.Compare(a.Deadline.UnixNano(), b.Deadline.UnixNano()) }).Deadline, true
 }
 
-// Prolong gives an action in flight its whole time again.
+// Prolong restarts the timeout of an action in flight.
 func (r *Run) Prolong(id ActionID, now time.Time) {
-	for i, p := range r.flight {
+	for i, p := range r.pending {
 		if p.Action.ID == id {
-			r.flight[i].Deadline = now.Add(r.graph.Patience(p.Action))
+			r.pending[i].Deadline = now.Add(r.graph.Patience(p.Action))
 		}
 	}
 }
@@ -419,7 +416,7 @@ func (r *Run) Prolong(id ActionID, now time.Time) {
 // Expire fails every action whose deadline is not after now, and returns them.
 func (r *Run) Expire(now time.Time) []*Action {
 	var late []*Action
-	for _, p := range slices.Clone(r.flight) {
+	for _, p := range slices.Clone(r.pending) {
 		if !p.Deadline.After(now) {
 			late = append(late, p.Action)
 			r.Confirm(p.Action.ID, ActionFailed)

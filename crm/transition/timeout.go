@@ -64,8 +64,7 @@ var units = map[string]time.Duration{
 	"m": time.Minute, "min": time.Minute, "h": time.Hour, "hr": time.Hour,
 }
 
-// duration reads a time property; anything unreadable is the default, as validation
-// has warned about it before.
+// duration parses a cluster property such as "60s". It returns def for invalid text, about which validation has already warned.
 func duration(text string, def time.Duration) time.Duration {
 	text = strings.TrimSpace(text)
 	digits := len(text) - len(strings.TrimLeft(text, "0123456789"))

@@ -7,11 +7,11 @@ import (
 	"systole/crm/cib"
 )
 
-// These node attributes record an unfencing. Without them, the next plan that starts or probes anything on the node unfences it again,
-// and restarts what runs there.
+// These node attributes record an unfencing, which restores a node's access to shared storage after fencing. Without them, the
+// next plan would unfence the node again, and restart the resources that require unfencing.
 const (
 	AttrUnfenced      = "#node-unfenced"  // when, in Unix seconds
-	AttrDigestsAll    = "#digests-all"    // with which parameters of the devices
+	AttrDigestsAll    = "#digests-all"    // hashes of the fence devices' parameters at that time
 	AttrDigestsSecure = "#digests-secure" // the same without their secrets
 )
 

@@ -109,7 +109,7 @@ func (x xmlWriter) identity(a *Action) {
 	x.optional("router_node", a.Router)
 }
 
-// attributes writes names that XML cannot have as attribute names as param elements.
+// attributes writes an action's attributes. One whose name is not a valid XML name becomes a param child element.
 func (x xmlWriter) attributes(attrs []cib.Attr) {
 	x.WriteString("        <attributes")
 	var params []cib.Attr
@@ -188,12 +188,12 @@ func FromElement(root *cib.Element) (*Graph, error) {
 	}}
 	var err error
 	number := func(e *cib.Element, name string, def int64) int64 {
-		text, there := e.Lookup(name)
-		if !there {
+		text, found := e.Lookup(name)
+		if !found {
 			return def
 		}
-		n, e2 := strconv.ParseInt(text, 10, 64)
-		if e2 != nil && err == nil {
+		n, parseErr := strconv.ParseInt(text, 10, 64)
+		if parseErr != nil && err == nil {
 			err = fmt.Errorf("transition graph: line %d: %s=%q of %s is not a number", e.Line(), name, text, e.Name())
 		}
 		return n
@@ -207,9 +207,9 @@ func FromElement(root *cib.Element) (*Graph, error) {
 		if set == nil || len(set.Children()) != 1 {
 			return nil, fmt.Errorf("transition graph: line %d: synapse %s must hold exactly one action", syn.Line(), syn.ID())
 		}
-		a, e2 := actionFrom(set.Children()[0])
-		if e2 != nil {
-			return nil, e2
+		a, parseErr := actionFrom(set.Children()[0])
+		if parseErr != nil {
+			return nil, parseErr
 		}
 		a.ID = ActionID(number(set.Children()[0], "id", 0))
 		s := Synapse{Action: a, Priority: int(number(syn, "priority", 0))}

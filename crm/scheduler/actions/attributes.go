@@ -46,20 +46,20 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 	if s.verb == cancel {
 		task = "monitor"
 		m[meta+"operation"] = task
-		if s.cause.text != "" {
+		if s.cause.text != "" { // only a cancellation that has a reason, such as "orphan", carries the call id
 			m[meta+"call_id"] = p.callID(r, s)
 		}
 	}
-	op := p.ev.OpMeta(r.Index, task, s.interval, s.notice.when != "")
+	op := p.ev.OpMeta(r.Index, task, s.interval, s.notification.when != "")
 	for k, v := range op.Values {
 		m[meta+strings.ReplaceAll(k, "-", "_")] = v
 	}
 	p.addCloneMeta(r, s, m)
-	if t := s.notice; t.when != "" {
+	if t := s.notification; t.when != "" {
 		m[meta+"notify_type"], m[meta+"notify_key_type"] = strings.TrimPrefix(t.when, "confirmed-"), t.when
 		m[meta+"notify_operation"], m[meta+"notify_key_operation"] = t.operation, t.key
 	}
-	if s.verb == notify || s.verb <= demote && r.Kind == model.Primitive {
+	if s.verb == notify || s.verb <= demote && r.Kind == model.Primitive { // <= demote: start, stop, promote or demote
 		maps.Copy(m, p.notifyLists(r))
 	}
 	if r.Kind == model.Primitive {
@@ -70,7 +70,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 		}
 		add(meta+"remote_node", r.Meta["remote-node"])
 	}
-	if m["addr"] == "#uname" {
+	if m["addr"] == "#uname" { // a bundle's connection: the placeholder stands for the container's host
 		m["addr"] = p.hostOf(r.Container, s.verb.down())
 	}
 	add("pcmk_external_ip", r.ExternalIP)
@@ -79,7 +79,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 		add(meta+"container_attribute_target", r.Meta["container-attribute-target"])
 	}
 	switch s.verb {
-	case probe:
+	case probe: // op_target_rc is the expected exit code; any other code leads to a new plan
 		role := r.Role
 		if !r.ActiveOn(s.node) {
 			role = status.RoleStopped
@@ -99,10 +99,11 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 	return sortedAttributes(m)
 }
 
-// hostOf returns the planned node of a container or connection, or its current node if still is set or none is planned.
-func (p *planner) hostOf(r status.ResID, still bool) string {
+// hostOf returns the name of the node that hosts a container or connection: the planned node, or the current node if
+// preferCurrent is set or no node is planned.
+func (p *planner) hostOf(r status.ResID, preferCurrent bool) string {
 	n := p.node[r]
-	if now := p.s.CurrentNode(r); now != status.NoNode && (n == status.NoNode || still) {
+	if now := p.s.CurrentNode(r); now != status.NoNode && (n == status.NoNode || preferCurrent) {
 		n = now
 	}
 	return p.s.NameOf(n)

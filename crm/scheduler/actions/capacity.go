@@ -13,7 +13,7 @@ func (p *planner) addLoadStopped() {
 	if p.s.Options.Placement == "" || p.s.Options.Placement == "default" || !slices.ContainsFunc(p.s.Resources, uses) {
 		return
 	}
-	p.loadStopped = slices.Repeat([]id{none}, len(p.s.Nodes))
+	p.loadStopped = slices.Repeat([]stepID{noStep}, len(p.s.Nodes))
 	// The nodes of the first resource with a utilization come first, which decides the steps' numbers.
 	for _, top := range p.s.Roots {
 		parts := p.primitives(&p.s.Resources[top])
@@ -30,9 +30,9 @@ func (p *planner) addLoadStopped() {
 }
 
 func (p *planner) ensureLoadStopped(n status.NodeID) {
-	if p.loadStopped[n] == none {
+	if p.loadStopped[n] == noStep {
 		name := "load_stopped_" + p.s.Nodes[n].Name
-		p.loadStopped[n] = p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: n, pseudo: true, needed: true})
+		p.loadStopped[n] = p.addStep(step{verb: milestone, task: name, key: name, res: status.NoRes, node: n, pseudo: true, needed: true})
 	}
 }
 
@@ -41,13 +41,13 @@ func (p *planner) capacity(r *status.Resource) {
 	if p.loadStopped == nil || len(r.Utilization) == 0 {
 		return
 	}
-	for _, x := range p.all(r.Index, stop) {
+	for _, x := range p.findAll(r.Index, stop) {
 		if r.ActiveOn(p.steps[x].node) {
-			p.relate(x, p.loadStopped[p.steps[x].node], waits)
+			p.relate(x, p.loadStopped[p.steps[x].node], secondWaits)
 		}
 	}
 	if n := p.node[r.Index]; n != status.NoNode {
-		p.relate(p.loadStopped[n], p.find(r.Index, start, n), waits)
-		p.relate(p.loadStopped[n], p.moves[r.Index].migrateTo, waits|bestEffort) // live migrations would wait for one another
+		p.relate(p.loadStopped[n], p.find(r.Index, start, n), secondWaits)
+		p.relate(p.loadStopped[n], p.moves[r.Index].migrateTo, secondWaits|bestEffort) // live migrations would wait for one another
 	}
 }

@@ -26,7 +26,7 @@ func (p *planner) checkDefinitions() {
 		}
 		history := node.History()
 		for i, r := range node.Absent {
-			if r != status.NoRes && !p.s.Resources[r].ActiveOn(n) {
+			if r != status.NoRes && !p.s.Resources[r].ActiveOn(n) { // the history has only a "not running" probe: nothing to compare
 				continue
 			}
 			for _, r := range named[history[i].ID()] {
@@ -43,9 +43,9 @@ func (p *planner) checkResource(r *status.Resource, n status.NodeID, entry *cib.
 		}
 		return
 	}
-	if r.Managed && otherAgent(r, entry) {
+	if r.Managed && agentChanged(r, entry) {
 		if r.ActiveOn(n) {
-			p.need(p.ensure(r.Index, stop, n), "")
+			p.markNeeded(p.ensure(r.Index, stop, n), "")
 		}
 		x := p.ensure(r.Index, deleteHistory, n)
 		p.steps[x].needed, p.steps[x].impossible = true, p.willBeFenced(n)
@@ -59,22 +59,23 @@ func (p *planner) checkResource(r *status.Resource, n status.NodeID, entry *cib.
 	}
 }
 
+// checkOperation compares op, an operation in the history of r on n, with the configuration, and plans the reaction to a change.
 func (p *planner) checkOperation(r *status.Resource, n status.NodeID, op *cib.Element) {
 	ms, _ := effective.Millis(op.Get("interval") + "ms")
-	place := p.node[r.Index]
+	target := p.node[r.Index]
 	task := op.Get("operation")
-	if ms > 0 {
+	if ms > 0 { // a recurring operation: cancel it if it was removed, or run it again if it was changed
 		switch removed := effective.FindOp(r.Config, task, uint32(ms), false) == nil; {
 		case removed && p.s.Options.Truth("cancel-removed-actions"):
 			x := p.cancel(r, n, task, uint32(ms), "orphan")
-			p.steps[x].impossible = place != n // it ends with the stop
-		case !removed && place == n && !r.Blocked && p.differs(r, n, op) != status.Unchanged:
-			p.steps[p.operation(r.Index, n, task, uint32(ms))].needed = true
+			p.steps[x].impossible = target != n // if the resource leaves n, its stop ends the operation without a cancellation
+		case !removed && target == n && !r.Blocked && p.paramChange(r, n, op) != status.Unchanged:
+			p.steps[p.recurringStep(r.Index, n, task, uint32(ms))].needed = true
 		default:
 			return
 		}
-		if count, _ := p.ev.FailCount(r.Index, n, false, false, nil); count > 0 && place == n && r.Managed {
-			p.need(p.ensure(r.Index, clearFailures, n), "the operation is defined anew")
+		if count, _ := p.ev.FailCount(r.Index, n, false, false, nil); count > 0 && target == n && r.Managed {
+			p.markNeeded(p.ensure(r.Index, clearFailures, n), "the operation is defined anew")
 		}
 		return
 	}
@@ -82,30 +83,30 @@ func (p *planner) checkOperation(r *status.Resource, n status.NodeID, op *cib.El
 		return
 	}
 	_, canReload := op.Lookup("op-restart-digest")
-	switch change := p.differs(r, n, op); {
+	switch change := p.paramChange(r, n, op); {
 	case change == status.Unchanged:
 	case change == status.Changed && canReload && !r.StartPending:
-		if r.Managed && !r.Failed && place == n {
+		if r.Managed && !r.Failed && target == n {
 			x := p.ensure(r.Index, reload, n)
 			p.steps[x].cause.text = definitionChanged
 			p.reloads = append(p.reloads, x)
 			p.unfenceAgain(r, n, parametersChanged+" (reload)")
 		}
-	default:
-		x, reason := p.ensure(r.Index, start, place), definitionChanged
+	default: // restart: a needed start makes the stop needed too
+		x, reason := p.ensure(r.Index, start, target), definitionChanged
 		if !r.NeedsQuorum && !r.NeedsFencing {
 			reason = "" // Pacemaker gives no reason for requires=nothing
 		}
 		if r.Managed {
-			p.need(x, reason)
+			p.markNeeded(x, reason)
 			p.unfenceAgain(r, n, parametersChanged)
 		}
-		p.steps[x].impossible = p.steps[x].impossible || place == status.NoNode || r.Blocked
+		p.steps[x].impossible = p.steps[x].impossible || target == status.NoNode || r.Blocked
 	}
 }
 
-// differs compares the parameters an operation ran with to the present ones. Hidden ones may have been masked in a report.
-func (p *planner) differs(r *status.Resource, n status.NodeID, op *cib.Element) status.Change {
+// paramChange compares the parameters that op ran with to the configured ones. It ignores the masked secrets of a sanitized CIB.
+func (p *planner) paramChange(r *status.Resource, n status.NodeID, op *cib.Element) status.Change {
 	d := p.ev.CompareDigests(r.Index, n, op)
 	if p.in.Sanitized && d.SecureUnchanged {
 		return status.Unchanged
@@ -113,12 +114,12 @@ func (p *planner) differs(r *status.Resource, n status.NodeID, op *cib.Element) 
 	return d.Change
 }
 
-// otherAgent reports whether the history is that of another agent under the same name.
-func otherAgent(r *status.Resource, entry *cib.Element) bool {
+// agentChanged reports whether the history is that of another agent under the same name.
+func agentChanged(r *status.Resource, entry *cib.Element) bool {
 	return entry.Get("class") != r.Config.Class || entry.Get("provider") != r.Config.Provider || entry.Get("type") != r.Config.Type
 }
 
-// forgetFailures clears the failures of what is not configured any more.
+// forgetFailures clears the fail counts of orphans, the resources that were removed from the configuration.
 func (p *planner) forgetFailures() {
 	for _, r := range p.s.Listing {
 		if !p.s.Resources[r].Orphan || !p.s.Resources[r].Managed {
@@ -126,15 +127,15 @@ func (p *planner) forgetFailures() {
 		}
 		for _, n := range p.s.NodesByName {
 			if count, _ := p.ev.FailCount(r, n, false, false, nil); count > 0 && responsive(&p.s.Nodes[n]) {
-				p.need(p.ensure(r, clearFailures, n), "it is orphaned")
+				p.markNeeded(p.ensure(r, clearFailures, n), "it is orphaned")
 			}
 		}
 	}
 }
 
 // cancel turns the step of a recurring operation into its cancellation.
-func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, interval uint32, reason string) id {
-	x := p.operation(r.Index, n, task, interval)
+func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, interval uint32, reason string) stepID {
+	x := p.recurringStep(r.Index, n, task, interval)
 	s := &p.steps[x]
 	s.verb, s.task, s.needed, s.impossible = cancel, transition.TaskCancel, true, false
 	s.cause.text = reason
@@ -146,15 +147,16 @@ func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, inter
 func (p *planner) reload() {
 	for _, x := range p.reloads {
 		s := &p.steps[x]
-		up := p.find(s.res, start, s.node)
-		if up != none && (p.steps[up].needed || p.steps[up].impossible) || p.willStop(s.res, s.node) || p.anyNeeded(s.res, demote) {
+		startStep := p.find(s.res, start, s.node)
+		restartsOrStops := startStep != noStep && (p.steps[startStep].needed || p.steps[startStep].impossible)
+		if restartsOrStops || p.willStop(s.res, s.node) || p.anyNeeded(s.res, demote) {
 			continue
 		}
 		s.needed = true
-		p.relateAll(p.all(s.res, probe), []id{x}, waits)
-		for _, y := range p.all(s.res, recurring) {
+		p.relateAll(p.findAll(s.res, probe), []stepID{x}, secondWaits)
+		for _, y := range p.findAll(s.res, recurring) {
 			if p.steps[y].node == s.node {
-				p.relate(x, y, waits)
+				p.relate(x, y, secondWaits)
 				p.steps[y].needed = true
 			}
 		}
@@ -162,5 +164,5 @@ func (p *planner) reload() {
 }
 
 func (p *planner) anyNeeded(r status.ResID, v verb) bool {
-	return slices.ContainsFunc(p.all(r, v), func(x id) bool { return p.steps[x].needed })
+	return slices.ContainsFunc(p.findAll(r, v), func(x stepID) bool { return p.steps[x].needed })
 }

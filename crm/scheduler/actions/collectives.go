@@ -14,35 +14,36 @@ import (
 // parts' steps between them. A group needs every member to reach the second; a clone or bundle needs any one part.
 func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...verb) {
 	for _, v := range verbs {
-		begin := p.new(step{verb: v, res: r.Index, node: status.NoNode, pseudo: true})
-		end := p.new(step{verb: v.end(), res: r.Index, node: status.NoNode, pseudo: true})
+		begin := p.addStep(step{verb: v, res: r.Index, node: status.NoNode, pseudo: true})
+		end := p.addStep(step{verb: v.end(), res: r.Index, node: status.NoNode, pseudo: true})
 		if (v == start || v == stop) && r.Kind != model.Bundle || v == demote && r.Kind != model.Group {
-			p.relate(begin, end, waits)
+			p.relate(begin, end, secondWaits)
 		}
-		anyPart := r.Kind != model.Group
-		members, spared := int32(0), false
+		onePartSuffices := r.Kind != model.Group
+		members, skippedUnmanaged := int32(0), false // how many parts the closing milestone counts; whether it skips an unmanaged one
 		for _, c := range parts {
-			p.relateAll([]id{begin}, p.all(c, v), waits|pullsBack)
-			ends := p.lastSteps(side{c, v, none}, false)
-			if part := &p.s.Resources[c]; !anyPart && v.down() && !part.Managed && (!part.Blocked || v == demote) {
-				spared = spared || len(ends) > 0
+			p.relateAll([]stepID{begin}, p.findAll(c, v), secondWaits|forcesFirst)
+			ends := p.lastSteps(side{c, v, noStep}, false)
+			if part := &p.s.Resources[c]; !onePartSuffices && v.down() && !part.Managed && (!part.Blocked || v == demote) {
+				skippedUnmanaged = skippedUnmanaged || len(ends) > 0
 				continue // the group's milestone does not wait for an unmanaged member
 			}
 			if len(ends) > 0 || v.up() {
 				members++
 			}
-			p.relateAll(ends, []id{end}, waits|pullsAlways|counts)
-			if anyPart {
-				p.relateAll(p.members(side{c, v, none}), []id{begin}, counts)
+			p.relateAll(ends, []stepID{end}, secondWaits|forcesSecondAlways|countedBySecond)
+			if onePartSuffices {
+				p.relateAll(p.primitiveSteps(side{c, v, noStep}), []stepID{begin}, countedBySecond)
 			}
 			if v == stop {
-				p.relateAll(p.probesBeforeStop(c), []id{end}, waits|bestEffort)
+				p.relateAll(p.probesBeforeStop(c), []stepID{end}, secondWaits|bestEffort)
 			}
 		}
-		if p.steps[end].atLeast = members; spared {
+		p.steps[end].atLeast = members
+		if skippedUnmanaged {
 			p.steps[end].atLeast = max(members, 1)
 		}
-		if anyPart {
+		if onePartSuffices {
 			p.steps[begin].atLeast, p.steps[end].atLeast = 1, 1
 		}
 	}
@@ -62,33 +63,33 @@ func (p *planner) orderGroup(r *status.Resource) {
 		return
 	}
 	for i, c := range r.Children[1:] {
-		b := r.Children[i]
+		b := r.Children[i] // b is the member just before c
 		if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
-			p.placeholder(b, start, false) // its impossible start stops the later members
+			p.stepOrPlaceholder(b, start, false) // its impossible start stops the later members
 		}
 		for _, v := range verbsOf(r) {
-			for _, x := range p.all(b, v) {
+			for _, x := range p.findAll(b, v) {
 				if v.up() {
-					p.precede(x, p.placeholder(c, v, false), waits|pulls|gates)
+					p.relateWithMigration(x, p.stepOrPlaceholder(c, v, false), secondWaits|forcesSecond|blocksSecond)
 					continue
 				}
-				for _, y := range p.all(c, v) {
-					p.precede(y, x, waits|pullsBack|gatesIfStuck|cancelsMigration)
+				for _, y := range p.findAll(c, v) {
+					p.relateWithMigration(y, x, secondWaits|forcesFirst|blocksIfStuck|cancelsMigration)
 				}
 			}
 		}
 		for _, x := range p.probesBeforeStop(c) {
-			if y := p.at(b, stop); y != none && (p.cloneOf(b) == nil || p.steps[x].node == p.steps[y].node) {
-				p.relate(x, y, waits|bestEffort)
+			if y := p.findAny(b, stop); y != noStep && (p.cloneOf(b) == nil || p.steps[x].node == p.steps[y].node) {
+				p.relate(x, y, secondWaits|bestEffort)
 			}
 		}
-		if p.s.Resources[b].IsActive() {
+		if p.s.Resources[b].IsActive() { // the rest of the loop handles a gap: b is down, but c may be running
 			continue
 		}
-		p.relateAll(p.all(c, stop), []id{p.at(b, start)}, waits|gatesIfStuck|cancelsMigration)
+		p.relateAll(p.findAll(c, stop), []stepID{p.findAny(b, start)}, secondWaits|blocksIfStuck|cancelsMigration)
 		for _, earlier := range slices.Backward(r.Children[:i]) { // the stops keep their order across members that are down
 			if p.s.Resources[earlier].IsActive() {
-				p.relateAll(p.all(c, stop), p.all(earlier, stop), waits)
+				p.relateAll(p.findAll(c, stop), p.findAll(earlier, stop), secondWaits)
 				break
 			}
 		}
@@ -99,7 +100,7 @@ func (p *planner) orderGroup(r *status.Resource) {
 func (p *planner) clone(r *status.Resource) {
 	p.milestones(r, r.Children, start, stop)
 	p.addRounds(r, start, stop)
-	p.relate(p.at(r.Index, stopped), p.at(r.Index, start), waits)
+	p.relate(p.findAny(r.Index, stopped), p.findAny(r.Index, start), secondWaits)
 	if r.Promotable {
 		p.milestones(r, r.Children, promote)
 		p.addRounds(r, promote)
@@ -116,15 +117,17 @@ func (p *planner) clone(r *status.Resource) {
 // orderRoleChanges puts a promotable resource's demotions first, and its promotions last.
 func (p *planner) orderRoleChanges(r *status.Resource) {
 	for _, v := range [...]verb{stop, start, promote} {
-		p.relate(p.at(r.Index, demoted), p.at(r.Index, v), waits)
+		p.relate(p.findAny(r.Index, demoted), p.findAny(r.Index, v), secondWaits)
 	}
-	p.relateAll([]id{p.at(r.Index, stopped), p.at(r.Index, running)}, []id{p.at(r.Index, promote)}, waits)
-	// An instance stays promoted if an order prevents its demotion or its node does not answer. The placement counts only unmanaged ones.
-	promotions := slices.DeleteFunc(p.members(side{r.Index, promote, none}), func(x id) bool { return p.s.Resources[p.steps[x].res].Role == status.RolePromoted })
-	for _, x := range p.members(side{r.Index, demote, none}) {
+	p.relateAll([]stepID{p.findAny(r.Index, stopped), p.findAny(r.Index, running)}, []stepID{p.findAny(r.Index, promote)}, secondWaits)
+	// A demotion can be impossible because of an order or an unresponsive node. Then no other instance may be promoted, or
+	// promoted-max could be exceeded. The placement allows only for unmanaged instances that stay promoted.
+	alreadyPromoted := func(x stepID) bool { return p.s.Resources[p.steps[x].res].Role == status.RolePromoted }
+	promotions := slices.DeleteFunc(p.primitiveSteps(side{r.Index, promote, noStep}), alreadyPromoted)
+	for _, x := range p.primitiveSteps(side{r.Index, demote, noStep}) {
 		if s := &p.steps[x]; p.s.Resources[s.res].Managed && !p.willBeFenced(s.node) {
-			p.relateAll([]id{x}, promotions, gatesIfNeeded)
-			p.relate(x, p.find(s.res, stop, s.node), gatesIfNeeded)
+			p.relateAll([]stepID{x}, promotions, blocksIfNeeded)
+			p.relate(x, p.find(s.res, stop, s.node), blocksIfNeeded)
 		}
 	}
 }
@@ -132,33 +135,33 @@ func (p *planner) orderRoleChanges(r *status.Resource) {
 // orderInstances implements ordered=true: instances start in the order of their numbers, and stop in reverse.
 func (p *planner) orderInstances(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
-		var before []id
+		var before []stepID // the steps of the instances with lower numbers
 		for _, c := range r.Children {
-			now := p.all(c, v)
+			current := p.findAll(c, v)
 			if v == stop {
-				p.relateAll(p.probesBeforeStop(c), before, waits|bestEffort)
+				p.relateAll(p.probesBeforeStop(c), before, secondWaits|bestEffort)
 			}
 			for _, x := range slices.Backward(before) {
-				for _, y := range now {
+				for _, y := range current {
 					if v.up() {
-						p.relate(p.endOf(x), y, waits)
+						p.relate(p.endOf(x), y, secondWaits)
 					} else {
-						p.relate(p.endOf(y), x, waits)
+						p.relate(p.endOf(y), x, secondWaits)
 					}
 				}
-				if v == promote || v == demote {
+				if v == promote || v == demote { // a role change is ordered only against that of the nearest instance
 					break
 				}
 			}
-			before = append(before, now...)
+			before = append(before, current...)
 		}
 	}
 }
 
 // endOf returns the closing milestone for a pseudo-action, and x itself for a real action.
-func (p *planner) endOf(x id) id {
+func (p *planner) endOf(x stepID) stepID {
 	if s := &p.steps[x]; s.pseudo {
-		return p.at(s.res, s.verb.end())
+		return p.findAny(s.res, s.verb.end())
 	}
 	return x
 }

@@ -15,31 +15,31 @@ func (p *planner) colocations() {
 			continue
 		}
 		if score.Score(b.Score) <= score.MinusInfinity {
-			p.apart(b.Dependent, b.DependentRole, b.Primary, b.PrimaryRole)
-			p.apart(b.Primary, b.PrimaryRole, b.Dependent, b.DependentRole)
+			p.orderAntiColocation(b.Dependent, b.DependentRole, b.Primary, b.PrimaryRole)
+			p.orderAntiColocation(b.Primary, b.PrimaryRole, b.Dependent, b.DependentRole)
 		}
 		if score.Score(b.Score) < score.Infinity {
 			continue
 		}
-		with, do := start, start
+		primaryVerb, dependentVerb := start, start
 		if b.PrimaryRole == status.RolePromoted {
-			with = promote
+			primaryVerb = promote
 		}
 		if b.DependentRole == status.RolePromoted {
-			do = promote
+			dependentVerb = promote
 		}
-		ends := p.lastSteps(side{b.Primary, with, none}, false)
-		switch p.s.Resources[b.Primary].Kind { // one member that can is enough
+		primarySteps := p.lastSteps(side{b.Primary, primaryVerb, noStep}, false)
+		switch p.s.Resources[b.Primary].Kind { // the dependent can run even if only a part of a group or clone can
 		case model.Group:
-			ends = p.heads(side{b.Primary, with, none})
+			primarySteps = p.leadingSteps(side{b.Primary, primaryVerb, noStep})
 		case model.Clone:
-			ends = p.all(b.Primary, with)
+			primarySteps = p.findAll(b.Primary, primaryVerb)
 		}
-		kept := p.members(side{b.Dependent, do, none})
-		if d := p.s.Resources[b.Dependent].Bundle; d != nil && do == start && d.Member != status.NoRes {
-			kept = append(kept, p.members(side{d.Member, start, none})...)
+		dependentSteps := p.primitiveSteps(side{b.Dependent, dependentVerb, noStep})
+		if d := p.s.Resources[b.Dependent].Bundle; d != nil && dependentVerb == start && d.Member != status.NoRes {
+			dependentSteps = append(dependentSteps, p.primitiveSteps(side{d.Member, start, noStep})...)
 		}
-		p.relateAll(ends, kept, gatesColocated)
+		p.relateAll(primarySteps, dependentSteps, blocksColocated)
 	}
 }
 
@@ -49,24 +49,24 @@ var (
 	leavesRole = map[status.Role]verb{status.RolePromoted: demote, status.RoleUnpromoted: promote, status.RoleUnknown: stop, status.RoleStarted: stop}
 )
 
-// apart lets a take role as only when b has left role bs, or is known not to be on the node.
-func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs status.Role) {
+// orderAntiColocation orders an anti-colocation: a enters roleA only after b has left roleB, or a probe has shown that b is not on the node.
+func (p *planner) orderAntiColocation(a status.ResID, roleA status.Role, b status.ResID, roleB status.Role) {
 	if p.s.Resources[a].Kind != model.Primitive || p.s.Resources[b].Kind != model.Primitive {
-		p.relateAll(p.lastSteps(side{b, leavesRole[bs], none}, false), p.all(a, entersRole[as]), waits|mayCancelMigration)
-		if bs == status.RoleUnpromoted { // a stop ends that role, too
-			p.relateAll(p.lastSteps(side{b, stop, none}, false), p.all(a, entersRole[as]), waits|bestEffort)
+		p.relateAll(p.lastSteps(side{b, leavesRole[roleB], noStep}, false), p.findAll(a, entersRole[roleA]), secondWaits|mayCancelMigration)
+		if roleB == status.RoleUnpromoted { // a stop ends that role, too
+			p.relateAll(p.lastSteps(side{b, stop, noStep}, false), p.findAll(a, entersRole[roleA]), secondWaits|bestEffort)
 		}
-		if as == status.RolePromoted {
+		if roleA == status.RolePromoted {
 			for _, c := range p.primitives(&p.s.Resources[b]) {
-				p.relateAll(p.all(c, probe), p.all(a, promote), waits)
+				p.relateAll(p.findAll(c, probe), p.findAll(a, promote), secondWaits)
 			}
 		}
 		return
 	}
-	for _, x := range p.all(a, start) {
+	for _, x := range p.findAll(a, start) {
 		for _, y := range p.stepsOf[b] {
 			if s := &p.steps[y]; (s.verb == stop || s.verb == probe) && s.node == p.steps[x].node {
-				p.relate(y, x, waits|mayCancelMigration)
+				p.relate(y, x, secondWaits|mayCancelMigration)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (p *planner) graphOptions() transition.Options {
 	if !o.Truth("start-failure-is-fatal") {
 		g.FailedStartOffset = "1"
 	}
-	g.BatchLimit, _ = strconv.Atoi(o.Text("batch-limit")) // what is no number sets no bound
+	g.BatchLimit, _ = strconv.Atoi(o.Text("batch-limit")) // an invalid value gives 0, which means no limit
 	if n, err := strconv.Atoi(o.Text("migration-limit")); err == nil && n != -1 {
 		g.MigrationLimit, g.MigrationLimitText = n, o.Text("migration-limit")
 	}
@@ -45,7 +45,7 @@ func (p *planner) graphOptions() transition.Options {
 	return g
 }
 
-// recheckBy returns the next moment at which the same CIB may lead to another plan. The graph leaves out the cluster's options.
+// recheckBy returns when a time-based rule or timeout may next change the plan. It ignores rules in the cluster options.
 func (p *planner) recheckBy() time.Time {
 	return earliest(p.s.RecheckBy, p.in.RecheckBy, p.ev.RecheckBy)
 }
@@ -60,11 +60,11 @@ func earliest(moments ...time.Time) (first time.Time) {
 	return first
 }
 
-// graphOrder returns the order in which the graph lists the steps: a resource's latest first, a group's own before its members', a
-// clone's after them, those of bundles and nodes at the end.
-func (p *planner) graphOrder() []id {
-	out := make([]id, 0, len(p.steps))
-	own := func(r status.ResID) {
+// graphOrder returns the steps in the order of the graph. The steps of each resource are listed newest first. A group's
+// milestones precede its members, and a clone's follow its instances. Bundle milestones and actions on nodes come last.
+func (p *planner) graphOrder() []stepID {
+	out := make([]stepID, 0, len(p.steps))
+	appendSteps := func(r status.ResID) {
 		for _, x := range slices.Backward(p.stepsOf[r]) {
 			out = append(out, x)
 		}
@@ -72,7 +72,7 @@ func (p *planner) graphOrder() []id {
 	var walk func(r *status.Resource)
 	walk = func(r *status.Resource) {
 		if r.Kind == model.Group {
-			own(r.Index)
+			appendSteps(r.Index)
 		}
 		if r.Kind == model.Bundle {
 			if r.Bundle.Member != status.NoRes {
@@ -80,7 +80,7 @@ func (p *planner) graphOrder() []id {
 			}
 			for _, c := range r.Children {
 				if c != r.Bundle.Member {
-					own(c)
+					appendSteps(c)
 				}
 			}
 		} else {
@@ -89,7 +89,7 @@ func (p *planner) graphOrder() []id {
 			}
 		}
 		if r.Kind != model.Group && r.Kind != model.Bundle {
-			own(r.Index)
+			appendSteps(r.Index)
 		}
 	}
 	for _, r := range p.in.Order {
@@ -97,7 +97,7 @@ func (p *planner) graphOrder() []id {
 	}
 	for i := len(p.steps) - 1; i >= 0; i-- {
 		if r := p.steps[i].res; r == status.NoRes || p.s.Resources[r].Kind == model.Bundle {
-			out = append(out, id(i))
+			out = append(out, stepID(i))
 		}
 	}
 	return out
@@ -105,21 +105,21 @@ func (p *planner) graphOrder() []id {
 
 // priority returns the priority of a step in the graph. INFINITY lets it run after other actions have failed; the closing
 // milestones of clones have that, so that the notifications are still sent.
-func (p *planner) priority(x id) int {
+func (p *planner) priority(x stepID) int {
 	s := &p.steps[x]
 	if s.res == status.NoRes {
 		return 0
 	}
 	r := &p.s.Resources[s.res]
-	if isCloneOrBundle(r) && s.verb >= running && s.verb <= demoted || strings.HasSuffix(s.notice.when, "post") || s.verb == promote && p.leads(r) {
+	if isCloneOrBundle(r) && s.verb.closing() || strings.HasSuffix(s.notification.when, "post") || s.verb == promote && p.leadsColocatedPromotion(r) {
 		return transition.Infinity
 	}
 	return int(r.Priority)
 }
 
-// leads reports whether r is the first member of a clone's group, and a mandatory colocation says where that clone is
-// promoted. Programs that read the graph expect that promotion to be urgent; the controller never takes one for urgent.
-func (p *planner) leads(r *status.Resource) bool {
+// leadsColocatedPromotion reports whether r is the first member of a cloned group whose promoted role has a mandatory colocation. Programs that
+// read the graph expect priority INFINITY on that promotion. The controller still starts no promotion after an abort.
+func (p *planner) leadsColocatedPromotion(r *status.Resource) bool {
 	if r.Parent == status.NoRes || p.s.Resources[r.Parent].Kind != model.Group || p.s.Resources[r.Parent].Children[0] != r.Index {
 		return false
 	}
@@ -130,17 +130,17 @@ func (p *planner) leads(r *status.Resource) bool {
 }
 
 // graphAction converts a step into an action with everything that the executing node needs.
-func (p *planner) graphAction(x id) *transition.Action {
+func (p *planner) graphAction(x stepID) *transition.Action {
 	s := &p.steps[x]
 	a := &transition.Action{ID: transition.ActionID(x + 1), Kind: transition.KindPseudo, Task: s.task, Key: s.key, Downed: p.downed(s)}
 	var r *status.Resource
 	if s.res != status.NoRes {
 		r = &p.s.Resources[s.res]
 	}
-	if r != nil && r.HistoryID != "" {
+	if r != nil && r.HistoryID != "" { // the key must use the name in the node's history, such as "web" for "web:1"
 		a.Key, a.InternalKey = strings.Replace(s.key, r.ID+"_", r.HistoryID+"_", 1), s.key
 	}
-	if t := s.notice; t.when != "" && r.Kind == model.Primitive && (!s.pseudo || p.cloneOf(r.Index) != nil) {
+	if t := s.notification; t.when != "" && r.Kind == model.Primitive && (!s.pseudo || p.cloneOf(r.Index) != nil) {
 		a.Key = r.HistoryName() + "_" + t.when + "_notify_" + t.operation + "_0"
 		if s.task == "notified" {
 			a.Key = r.HistoryName() + "_notified_0"
@@ -156,9 +156,9 @@ func (p *planner) graphAction(x id) *transition.Action {
 	if s.node != status.NoNode && (!s.pseudo || s.verb == fence) {
 		node := &p.s.Nodes[s.node]
 		a.Node, a.NodeID = node.Name, node.ID
-		if node.Connection != status.NoRes && s.verb != fence && s.verb != unfence {
-			early := s.verb.down() || s.verb == cancel || s.verb == migrateTo || s.verb == migrateFrom
-			a.Router = p.hostOf(node.Connection, early && p.s.Resources[node.Connection].PartialTarget == status.NoNode)
+		if node.Connection != status.NoRes && s.verb != fence && s.verb != unfence { // a remote node is reached through its connection's host
+			beforeConnectionMoves := s.verb.down() || s.verb == cancel || s.verb == migrateTo || s.verb == migrateFrom
+			a.Router = p.hostOf(node.Connection, beforeConnectionMoves && p.s.Resources[node.Connection].PartialTarget == status.NoNode)
 		}
 	}
 	if r != nil && !s.pseudo {
@@ -198,7 +198,7 @@ func (p *planner) downed(s *step) (out []string) {
 			}
 		}
 	case stop:
-		if r := &p.s.Resources[s.res]; r.RemoteConnection && !s.pseudo && !p.live(s) {
+		if r := &p.s.Resources[s.res]; r.RemoteConnection && !s.pseudo && !p.migratesLive(s) {
 			out = append(out, r.ID)
 		}
 	}

@@ -12,18 +12,19 @@ func (p *planner) unplaceUnpaired() {
 	for again := true; again; {
 		again = false
 		for _, o := range p.orders {
-			if o.mirror || o.effects&gates == 0 || !o.second.verb.up() || o.first.step != none || o.second.step != none {
+			mandatoryStart := !o.mirror && o.effects&blocksSecond != 0 && o.second.verb.up() // or promotion
+			if !mandatoryStart || o.first.step != noStep || o.second.step != noStep {
 				continue
 			}
-			one, other := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
-			if !isCloneOrBundle(one) || !isCloneOrBundle(other) || !interleaves(other) {
+			firstClone, secondClone := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
+			if !isCloneOrBundle(firstClone) || !isCloneOrBundle(secondClone) || !interleaves(secondClone) {
 				continue
 			}
-			firsts := slices.DeleteFunc(p.instances(one, o.first.verb, true), func(c instance) bool {
+			firsts := slices.DeleteFunc(p.instances(firstClone, o.first.verb, true), func(c instance) bool {
 				r := &p.s.Resources[c.res]
-				return p.anyBlocked(r) && (one.Bundle == nil || r.ReplicaContainer) // a replica still counts if only its service is blocked
+				return p.anyBlocked(r) && (firstClone.Bundle == nil || r.ReplicaContainer) // a replica still counts if only its service is blocked
 			})
-			for _, i := range p.instances(other, o.second.verb, false) {
+			for _, i := range p.instances(secondClone, o.second.verb, false) {
 				if p.nodeFor(i.res, start) == status.NoNode || p.keepsNode(i.res, p.instanceOn(i.at, firsts)) {
 					continue
 				}
@@ -36,8 +37,9 @@ func (p *planner) unplaceUnpaired() {
 	}
 }
 
-// keepsNode reports whether an instance keeps its node, given the first clone's instance there (or NoRes). If that one has lost
-// its own node, the order blocks what follows anyway. But it would not end an existing promotion, so a promoted instance must go.
+// keepsNode reports whether instance second keeps its node. first is the instance that it must follow there, or NoRes. If first
+// has no planned node, the order already blocks the start of second. But the order would not demote it, so in that case a
+// promoted second loses its node.
 func (p *planner) keepsNode(second, first status.ResID) bool {
 	isPromoted := func(r status.ResID) bool { return p.s.Resources[r].Role == status.RolePromoted }
 	return first != status.NoRes && (p.nodeFor(first, start) != status.NoNode || !slices.ContainsFunc(p.primitives(&p.s.Resources[second]), isPromoted))

@@ -12,9 +12,9 @@ import (
 // move records whether a primitive changes its node by live migration.
 type move struct {
 	live                   bool          // a live migration is planned
-	broken                 bool          // it was cancelled in favour of a stop and a start
+	cancelled              bool          // it was cancelled in favour of a stop and a start
 	from                   status.NodeID // the source node, if live
-	migrateTo, migrateFrom id            // migrate_to and migrate_from; none for a half that is already done
+	migrateTo, migrateFrom stepID        // migrate_to and migrate_from; noStep for a half that is already done
 }
 
 // resource creates the steps of a resource: first those of its members, then its own milestones.
@@ -31,7 +31,7 @@ func (p *planner) resource(r *status.Resource) {
 		p.primitive(r)
 	case model.Group:
 		p.milestones(r, r.Children, verbsOf(r)...)
-		p.relate(p.at(r.Index, stopped), p.at(r.Index, start), waits)
+		p.relate(p.findAny(r.Index, stopped), p.findAny(r.Index, start), secondWaits)
 	case model.Clone:
 		p.clone(r)
 	}
@@ -46,8 +46,9 @@ func (p *planner) primitive(r *status.Resource) {
 	p.planMigration(r, place)
 	settled := p.settled(r, place)
 	role := p.in.Role[r.Index]
-	changesRole := settled && (role == status.RolePromoted || role == status.RoleUnpromoted) && !(r.Failed && r.StopIfFailed) && !p.anyNeeded(r.Index, stop)
-	if place != status.NoNode && (r.StartPending || changesRole) {
+	promotable := role == status.RolePromoted || role == status.RoleUnpromoted
+	mayChangeRole := settled && promotable && !(r.Failed && r.StopIfFailed) && !p.anyNeeded(r.Index, stop)
+	if place != status.NoNode && (r.StartPending || mayChangeRole) {
 		p.ensure(r.Index, start, place)
 	}
 	p.addStops(r, place, settled)
@@ -62,7 +63,7 @@ func (p *planner) primitive(r *status.Resource) {
 	p.capacity(r)
 }
 
-// settled reports whether a resource is where it should be, and nowhere else.
+// settled reports whether a resource already runs on its planned node, place, and nowhere else.
 func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if place == status.NoNode || !r.ActiveOn(place) || p.willBeFenced(place) && p.s.Nodes[place].Kind != status.Guest {
 		return false
@@ -73,8 +74,8 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if p.hasStaleRole(r) {
 		return false
 	}
-	places := p.s.Places(r)
-	return places == 1 || places == 0 && len(r.Active) == 1
+	activeCount := p.s.Places(r) // offline nodes may not count
+	return activeCount == 1 || activeCount == 0 && len(r.Active) == 1
 }
 
 // hasStaleRole reports whether a resource is promoted or unpromoted but no longer promotable. Only a stop ends that role.
@@ -85,28 +86,30 @@ func (p *planner) hasStaleRole(r *status.Resource) bool {
 // roleStopped reports whether a resource does not run, even if the history lists it as active on some node.
 func roleStopped(r *status.Resource) bool { return r.Role <= status.RoleStopped }
 
-// addStops creates the stops and demotions wherever r is active. place is its planned node; here means that it is only there.
+// addStops creates the stops and demotions wherever r is active. place is its planned node; settled means it runs only there.
 func (p *planner) addStops(r *status.Resource, place status.NodeID, settled bool) {
-	several := len(r.Active) > 1
+	multiplyActive := len(r.Active) > 1
 	nodes := append(slices.Clone(r.Dangling), r.Active...)
 	for _, n := range nodes {
 		if r.Role == status.RolePromoted {
-			p.down(r, demote, n, p.in.Role[r.Index] != status.RolePromoted || !settled)
+			p.addStopOrDemote(r, demote, n, p.in.Role[r.Index] != status.RolePromoted || !settled)
 		}
 	}
 	for _, n := range nodes {
-		spared := n == place && (p.moves[r.Index].live || keepsExpected(r))
-		if n == place && (spared && several || roleStopped(r)) && p.find(r.Index, stop, n) == none {
-			continue // it stays there, and only the others stop
+		staysOnTarget := n == place && (p.moves[r.Index].live || keepsExpected(r))
+		if n == place && (staysOnTarget && multiplyActive || roleStopped(r)) && p.find(r.Index, stop, n) == noStep {
+			continue // r keeps its state on the planned node, and stops only on the other nodes
 		}
-		x := p.down(r, stop, n, !settled && !spared || !r.ActiveOn(n) || r.Failed && r.StopIfFailed)
+		mustLeave := !settled && !staysOnTarget
+		endsMigration := !r.ActiveOn(n) // n is the source of an old migration whose stop is missing
+		x := p.addStopOrDemote(r, stop, n, mustLeave || endsMigration || r.Failed && r.StopIfFailed)
 		if place == status.NoNode && p.steps[x].needed {
-			p.need(x, noNode)
-		} else if n != place && several && keepsExpected(r) {
-			p.need(x, severalTimes)
+			p.markNeeded(x, noNode)
+		} else if n != place && multiplyActive && keepsExpected(r) {
+			p.markNeeded(x, severalTimes)
 		}
 	}
-	p.relateAll(p.all(r.Index, demote), p.all(r.Index, stop), waits|pullsBack)
+	p.relateAll(p.findAll(r.Index, demote), p.findAll(r.Index, stop), secondWaits|forcesFirst)
 }
 
 // keepsExpected reports whether multiple-active=stop_unexpected lets a resource keep running on its planned node while the
@@ -122,74 +125,75 @@ func (p *planner) addStart(r *status.Resource, place status.NodeID, settled bool
 		p.ensureUnfence(place)
 	}
 	s := &p.steps[startStep]
-	denied := place != p.node[r.Index]
-	s.needed = s.needed || r.Managed && (!settled || roleStopped(r) || denied || p.stops(r))
-	if (keepsExpected(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
+	deniedByOrder := place != p.node[r.Index]
+	s.needed = s.needed || r.Managed && (!settled || roleStopped(r) || deniedByOrder || p.stopsWhereActive(r))
+	keepsRunning := keepsExpected(r) && len(r.Active) > 1 || !r.Managed && !r.Failed
+	if keepsRunning && r.ActiveOn(place) {
 		s.pseudo = true // the resource keeps running, but its dependents restart
 	}
 	s.underway = settled && r.StartPending && r.PendingNode == place && r.Managed // a start that was pending on a lost node does not count
 	p.checkPossible(r, s)
-	s.impossible = s.impossible || denied
+	s.impossible = s.impossible || deniedByOrder
 	// A running resource must stop before it can start. So a start that is needed, or impossible, makes the stop needed.
 	// That is how an order stops its second resource. The effects are explained in relations.go.
-	for _, x := range p.all(r.Index, stop) {
+	for _, x := range p.findAll(r.Index, stop) {
 		n := p.steps[x].node
 		switch {
 		case !r.ActiveOn(n):
-			p.relate(x, startStep, waits|pullsBack)
-		case n == place && (s.pseudo || p.moves[r.Index].live):
+			p.relate(x, startStep, secondWaits|forcesFirst)
+		case n == place && (s.pseudo || p.moves[r.Index].live): // r keeps running on this node, so the stop and the start are unrelated
 		case !r.Managed:
-			p.relate(x, startStep, waits|pulls|gatesIfStuck)
+			p.relate(x, startStep, secondWaits|forcesSecond|blocksIfStuck)
 		case r.StartPending || roleStopped(r):
-			p.relate(x, startStep, waits|pulls|gatesIfStuck|pullsBackIfImpossible)
+			p.relate(x, startStep, secondWaits|forcesSecond|blocksIfStuck|forcesFirstIfImpossible)
 		default:
-			p.relate(x, startStep, waits|pulls|gatesIfStuck|pullsBackIfImpossible|pullsBack)
+			p.relate(x, startStep, secondWaits|forcesSecond|blocksIfStuck|forcesFirstIfImpossible|forcesFirst)
 		}
 	}
 	if p.in.Role[r.Index] == status.RolePromoted && !s.impossible {
 		promoteStep := p.ensure(r.Index, promote, place)
 		p.steps[promoteStep].needed = p.steps[promoteStep].needed || r.Managed && (r.Role != status.RolePromoted || !settled)
 		p.checkPossible(r, &p.steps[promoteStep])
-		p.relate(startStep, promoteStep, waits|pulls)
+		p.relate(startStep, promoteStep, secondWaits|forcesSecond)
 		if r.Managed { // otherwise it stays promoted, whatever becomes of the things it depends on
-			p.relate(startStep, promoteStep, gates)
+			p.relate(startStep, promoteStep, blocksSecond)
 		}
-		p.relateAll(p.all(r.Index, demote), []id{promoteStep}, waits|pulls)
+		p.relateAll(p.findAll(r.Index, demote), []stepID{promoteStep}, secondWaits|forcesSecond)
 	}
 }
 
 // orderCleanup orders the clearing of failures, the deletion of history and cancellations relative to stop and start.
 func (p *planner) orderCleanup(r *status.Resource) {
 	if r.Orphan {
-		p.relateAll(p.all(r.Index, clearFailures), p.all(r.Index, stop), waits)
+		p.relateAll(p.findAll(r.Index, clearFailures), p.findAll(r.Index, stop), secondWaits)
 	}
 	if r.RemoteConnection {
-		p.relateAll(p.all(r.Index, clearFailures), []id{p.at(r.Index, start)}, waits)
+		p.relateAll(p.findAll(r.Index, clearFailures), []stepID{p.findAny(r.Index, start)}, secondWaits)
 	}
-	p.relateAll(p.all(r.Index, stop), p.all(r.Index, deleteHistory), waits)
-	for _, x := range p.all(r.Index, deleteHistory) {
-		p.relate(p.find(r.Index, stop, p.steps[x].node), x, gatesIfStuck) // keep the only record of a resource that cannot be stopped
+	p.relateAll(p.findAll(r.Index, stop), p.findAll(r.Index, deleteHistory), secondWaits)
+	for _, x := range p.findAll(r.Index, deleteHistory) {
+		p.relate(p.find(r.Index, stop, p.steps[x].node), x, blocksIfStuck) // keep the only record of a resource that cannot be stopped
 	}
-	p.relateAll(p.all(r.Index, deleteHistory), []id{p.at(r.Index, start)}, waits)
-	for _, x := range p.all(r.Index, cancel) {
-		p.relate(p.find(r.Index, stop, p.steps[x].node), x, waits)
+	p.relateAll(p.findAll(r.Index, deleteHistory), []stepID{p.findAny(r.Index, start)}, secondWaits)
+	for _, x := range p.findAll(r.Index, cancel) {
+		p.relate(p.find(r.Index, stop, p.steps[x].node), x, secondWaits)
 	}
 }
 
-// down creates a stop or demotion on n, and decides whether it is needed and possible.
-func (p *planner) down(r *status.Resource, v verb, n status.NodeID, wanted bool) id {
+// addStopOrDemote creates a stop or demotion on n, and decides whether it is needed and possible.
+func (p *planner) addStopOrDemote(r *status.Resource, v verb, n status.NodeID, needed bool) stepID {
 	x := p.ensure(r.Index, v, n)
 	s := &p.steps[x]
-	s.needed = (s.needed || wanted) && (r.Managed || p.node[r.Index] == status.NoNode)
-	s.impossible = s.impossible || !r.Managed || p.outOfReach(n) || p.s.Nodes[n].Maintenance && !p.willBeFenced(n)
+	s.needed = (s.needed || needed) && (r.Managed || p.node[r.Index] == status.NoNode)
+	s.impossible = s.impossible || !r.Managed || p.unreachable(n) || p.s.Nodes[n].Maintenance && !p.willBeFenced(n)
 	if p.unproven(n) && p.node[r.Index] != status.NoNode && s.needed {
 		s.cause.text = "lost node " + p.s.Nodes[n].Name
 	}
 	return x
 }
 
-// outOfReach reports whether nothing can be done on a node, nor will it be fenced.
-func (p *planner) outOfReach(n status.NodeID) bool {
+// unreachable reports whether a node cannot execute actions and will not be fenced either, so that nothing can be stopped there.
+func (p *planner) unreachable(n status.NodeID) bool {
 	node := &p.s.Nodes[n]
 	switch {
 	case p.willBeFenced(n):
@@ -198,7 +202,7 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 		return node.Connection == status.NoRes || (node.Unclean || p.s.Resources[node.Connection].Failed) && p.node[node.Connection] == status.NoNode
 	case node.Kind == status.Guest:
 		host := p.s.CurrentNode(p.s.Resources[node.Connection].Container)
-		return p.unproven(n) || host != status.NoNode && p.outOfReach(host)
+		return p.unproven(n) || host != status.NoNode && p.unreachable(host)
 	}
 	return !responsive(node)
 }
@@ -208,8 +212,8 @@ func responsive(node *status.Node) bool { return node.Online && !node.Unclean &&
 
 // checkPossible marks a start or promotion as impossible if a lost node, clone-max, the node's state or quorum forbids it.
 func (p *planner) checkPossible(r *status.Resource, s *step) {
-	p.awaitProof(r, s)
-	p.awaitRoom(r, s)
+	p.blockIfOnLostNode(r, s)
+	p.blockIfCloneFull(r, s)
 	switch node := &p.s.Nodes[s.node]; {
 	case s.impossible:
 	case node.Pending, node.Kind == status.Member && !node.Online:
@@ -228,29 +232,30 @@ func (p *planner) checkPossible(r *status.Resource, s *step) {
 	}
 }
 
-// placeholder returns the start or promotion of r. If r has none, it creates an impossible one without a node, so that
+// stepOrPlaceholder returns the start or promotion of r. If r has none, it creates an impossible one without a node, so that
 // dependent steps become impossible too, and links it to the parent's milestones. named means that an order constraint
 // names r: the step then follows the parent's opening milestone, and a start becomes needed if the resource stops.
-func (p *planner) placeholder(r status.ResID, v verb, named bool) id {
-	if x := p.at(r, v); x != none {
-		if up := p.s.Resources[r].Parent; named && up != status.NoRes && p.steps[x].node == status.NoNode && p.s.Resources[up].Kind == model.Clone {
-			p.relate(p.at(up, v), x, waits)
+func (p *planner) stepOrPlaceholder(r status.ResID, v verb, named bool) stepID {
+	if x := p.findAny(r, v); x != noStep {
+		parent := p.s.Resources[r].Parent
+		if named && parent != status.NoRes && p.steps[x].node == status.NoNode && p.s.Resources[parent].Kind == model.Clone {
+			p.relate(p.findAny(parent, v), x, secondWaits)
 		}
 		return x
 	}
-	x := p.new(step{verb: v, res: r, node: status.NoNode, impossible: true})
-	e := waits
+	x := p.addStep(step{verb: v, res: r, node: status.NoNode, impossible: true})
+	e := secondWaits
 	if named && v == start {
-		e |= pulls
+		e |= forcesSecond
 	}
-	p.relateAll(p.all(r, stop), []id{x}, e)
-	if up := p.s.Resources[r].Parent; up != status.NoRes {
-		e := pullsBack
-		if k := p.s.Resources[up].Kind; k == model.Bundle || k == model.Clone && named {
-			e |= waits
+	p.relateAll(p.findAll(r, stop), []stepID{x}, e)
+	if parent := p.s.Resources[r].Parent; parent != status.NoRes {
+		e := forcesFirst
+		if k := p.s.Resources[parent].Kind; k == model.Bundle || k == model.Clone && named {
+			e |= secondWaits
 		}
-		p.relate(p.at(up, v), x, e)
-		p.relate(x, p.at(up, v.end()), waits|pullsAlways)
+		p.relate(p.findAny(parent, v), x, e)
+		p.relate(x, p.findAny(parent, v.end()), secondWaits|forcesSecondAlways)
 	}
 	return x
 }
@@ -281,18 +286,18 @@ func (p *planner) addMemberPlaceholders(r *status.Resource) {
 // addGroupPromotions makes the promotions of a group needed if only some of its members are demoted.
 func (p *planner) addGroupPromotions(r *status.Resource) {
 	demoted := func(c status.ResID) bool { return p.anyNeeded(c, demote) }
-	rest := slices.DeleteFunc(slices.Clone(r.Children), demoted)
-	if r.Kind != model.Group || len(rest) == 0 || len(rest) == len(r.Children) {
+	notDemoted := slices.DeleteFunc(slices.Clone(r.Children), demoted)
+	if r.Kind != model.Group || len(notDemoted) == 0 || len(notDemoted) == len(r.Children) {
 		return
 	}
-	first, last := p.at(r.Index, promote), p.at(r.Index, promoted)
-	p.relate(p.at(r.Index, demote), first, waits|pulls)
-	before := none
+	first, last := p.findAny(r.Index, promote), p.findAny(r.Index, promoted)
+	p.relate(p.findAny(r.Index, demote), first, secondWaits|forcesSecond)
+	before := noStep
 	for _, c := range r.Children {
-		x := p.at(c, promote)
-		p.relate(before, x, waits)
-		p.relate(first, x, waits|pulls)
-		p.relate(x, last, waits|pullsAlways)
+		x := p.findAny(c, promote)
+		p.relate(before, x, secondWaits)
+		p.relate(first, x, secondWaits|forcesSecond)
+		p.relate(x, last, secondWaits|forcesSecondAlways)
 		before = x
 	}
 }
@@ -312,18 +317,18 @@ func (p *planner) addHostPlaceholders() {
 	}
 	for i := range p.steps {
 		if s := p.steps[i]; s.verb == start && s.node == status.NoNode && !s.pseudo {
-			p.relateAll(p.all(s.res, stop), []id{id(i)}, waits)
+			p.relateAll(p.findAll(s.res, stop), []stepID{stepID(i)}, secondWaits)
 		}
 	}
 }
 
 func (p *planner) ensurePlaceholder(r status.ResID, v verb) {
-	if p.s.Resources[r].Kind == model.Primitive && p.at(r, v) == none {
-		p.new(step{verb: v, res: r, node: p.node[r], impossible: true})
+	if p.s.Resources[r].Kind == model.Primitive && p.findAny(r, v) == noStep {
+		p.addStep(step{verb: v, res: r, node: p.node[r], impossible: true})
 	}
 }
 
-// stops reports whether a resource stops where it is active; a stop that ends an old migration does not touch it.
-func (p *planner) stops(r *status.Resource) bool {
-	return slices.ContainsFunc(p.all(r.Index, stop), func(x id) bool { return p.steps[x].needed && r.ActiveOn(p.steps[x].node) })
+// stopsWhereActive reports whether r needs a stop on a node where it is active. A stop that only completes an old migration does not count.
+func (p *planner) stopsWhereActive(r *status.Resource) bool {
+	return slices.ContainsFunc(p.findAll(r.Index, stop), func(x stepID) bool { return p.steps[x].needed && r.ActiveOn(p.steps[x].node) })
 }

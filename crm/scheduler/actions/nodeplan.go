@@ -27,7 +27,7 @@ const (
 func (p *planner) decideFencing() {
 	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Managed })
 	p.nodePlans = make([]nodePlan, len(p.s.Nodes))
-	decide := func(n status.NodeID, wanted bool, reason string) {
+	fenceIf := func(n status.NodeID, wanted bool, reason string) {
 		if wanted && someManaged && p.s.CanFence(n) {
 			p.nodePlans[n] = nodePlan{fenced, cmp.Or(reason, nodeUnclean)}
 		}
@@ -35,50 +35,50 @@ func (p *planner) decideFencing() {
 	for i := range p.s.Nodes {
 		switch n := &p.s.Nodes[i]; n.Kind {
 		case status.Guest:
-			decide(n.Index, n.RemoteReset && p.s.Resources[n.Connection].Container != status.NoRes, guestUnclean)
+			fenceIf(n.Index, n.RemoteReset && p.s.Resources[n.Connection].Container != status.NoRes, guestUnclean)
 		case status.Member:
-			decide(n.Index, n.Unclean, n.UncleanReason)
-		case status.Remote: // with a connection, see below
-			decide(n.Index, n.Unclean && n.Connection == status.NoRes, n.UncleanReason)
+			fenceIf(n.Index, n.Unclean, n.UncleanReason)
+		case status.Remote: // remote nodes that have a connection resource are decided in the last loop
+			fenceIf(n.Index, n.Unclean && n.Connection == status.NoRes, n.UncleanReason)
 		}
 	}
 	for _, f := range p.in.Fence {
-		decide(f.Node, !p.s.Nodes[f.Node].Unclean, f.Reason)
+		fenceIf(f.Node, !p.s.Nodes[f.Node].Unclean, f.Reason)
 	}
 	for i := range p.s.Nodes {
 		n := &p.s.Nodes[i]
-		if n.Kind == status.Guest && p.willBeFenced(n.Index) && p.outlives(p.s.Resources[n.Connection].Container) {
+		if n.Kind == status.Guest && p.willBeFenced(n.Index) && p.containerSurvives(p.s.Resources[n.Connection].Container) {
 			p.nodePlans[i].outcome = unfenceable
 		}
 		if n.Kind != status.Remote || n.Connection == status.NoRes {
 			continue
 		}
-		c := &p.s.Resources[n.Connection]
-		placed := p.node[c.Index] != status.NoNode
-		host := p.s.CurrentNode(c.Index)
-		hostLost := c.IsActive() && (p.willBeFenced(host) || p.outOfReach(host))
-		broken := c.Failed || !c.IsActive() || hostLost
-		if placed && (broken || c.PartialTarget != status.NoNode) && !p.willBeFenced(n.Index) {
+		conn := &p.s.Resources[n.Connection]
+		placed := p.node[conn.Index] != status.NoNode
+		host := p.s.CurrentNode(conn.Index)
+		hostLost := conn.IsActive() && (p.willBeFenced(host) || p.unreachable(host))
+		broken := conn.Failed || !conn.IsActive() || hostLost
+		if placed && (broken || conn.PartialTarget != status.NoNode) && !p.willBeFenced(n.Index) {
 			p.nodePlans[i].outcome = reconnected
 		}
 		switch {
 		case n.Unclean:
-			decide(n.Index, n.RemoteReset && c.IsActive() || !placed, n.UncleanReason)
-		case placed || !c.IsActive() || !c.Managed:
-		case c.Failed:
-			decide(n.Index, true, connectionLost)
+			fenceIf(n.Index, n.RemoteReset && conn.IsActive() || !placed, n.UncleanReason)
+		case placed || !conn.IsActive() || !conn.Managed: // the connection will be restored, was closed, or is unmanaged: no fencing
+		case conn.Failed: // from here on, no node can run the connection, so only fencing can stop the remote node's resources
+			fenceIf(n.Index, true, connectionLost)
 		case hostLost && len(n.Active) > 0:
-			decide(n.Index, true, activeBehindLost)
+			fenceIf(n.Index, true, activeBehindLost)
 		case hostLost:
-			decide(n.Index, p.unprobed(n), unknownBehindLost)
+			fenceIf(n.Index, p.hasPendingProbes(n), unknownBehindLost)
 		}
 	}
 }
 
-// outlives reports whether a container survives this transition: it is unmanaged, and its host is not fenced.
-func (p *planner) outlives(container status.ResID) bool {
-	c := &p.s.Resources[container]
-	return !c.Managed && slices.ContainsFunc(c.Active, func(host status.NodeID) bool { return !p.willBeFenced(host) })
+// containerSurvives reports whether a container survives this transition: it is unmanaged, and its host is not fenced.
+func (p *planner) containerSurvives(container status.ResID) bool {
+	conn := &p.s.Resources[container]
+	return !conn.Managed && slices.ContainsFunc(conn.Active, func(host status.NodeID) bool { return !p.willBeFenced(host) })
 }
 
 func (p *planner) willBeFenced(n status.NodeID) bool {

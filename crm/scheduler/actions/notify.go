@@ -13,7 +13,7 @@ var notifyOrder = [...]verb{demote, stop, start, promote}
 
 // round holds the four milestones of a clone's notifications for one verb (notify=true). The actions themselves come
 // between preDone and post. Each "done" milestone is reached when all instances have been notified.
-type round struct{ pre, preDone, post, postDone id }
+type round struct{ pre, preDone, post, postDone stepID }
 
 // addRounds creates a round of notifications for each of the verbs, if the clone has notify=true.
 func (p *planner) addRounds(r *status.Resource, verbs ...verb) {
@@ -21,30 +21,31 @@ func (p *planner) addRounds(r *status.Resource, verbs ...verb) {
 		return
 	}
 	for _, v := range verbs {
-		begin, end := p.at(r.Index, v), p.at(r.Index, v.end())
-		newMilestone := func(when string, key verb, task string) id {
-			return p.new(step{verb: milestone, task: task, key: r.ID + "_" + when + "_notify_" + tasks[key] + "_0", res: r.Index,
-				node: status.NoNode, pseudo: true, atLeast: 1, notice: notice{when, tasks[v], tasks[key]}})
+		begin, end := p.findAny(r.Index, v), p.findAny(r.Index, v.end())
+		newMilestone := func(when string, key verb, task string) stepID {
+			return p.addStep(step{verb: milestone, task: task, key: r.ID + "_" + when + "_notify_" + tasks[key] + "_0", res: r.Index,
+				node: status.NoNode, pseudo: true, atLeast: 1, notification: notification{when, tasks[v], tasks[key]}})
 		}
-		t := round{newMilestone("pre", v, "notify"), newMilestone("confirmed-pre", v, "notified"), newMilestone("post", v.end(), "notify"), newMilestone("confirmed-post", v.end(), "notified")}
-		p.relate(t.pre, t.preDone, waits|pullsBack)
-		p.relate(t.preDone, begin, waits|pullsBack)
-		p.relate(t.preDone, t.post, waits)
-		p.relate(end, t.post, waits|pullsAlways)
-		p.relate(t.post, t.postDone, waits|pullsAlways)
-		p.relate(begin, t.pre, counts)
-		p.relate(begin, t.preDone, counts)
-		p.relate(end, t.post, counts)
-		p.relate(end, t.postDone, counts)
-		p.rounds[side{r.Index, v, none}] = t
+		t := round{newMilestone("pre", v, "notify"), newMilestone("confirmed-pre", v, "notified"),
+			newMilestone("post", v.end(), "notify"), newMilestone("confirmed-post", v.end(), "notified")}
+		p.relate(t.pre, t.preDone, secondWaits|forcesFirst)
+		p.relate(t.preDone, begin, secondWaits|forcesFirst)
+		p.relate(t.preDone, t.post, secondWaits)
+		p.relate(end, t.post, secondWaits|forcesSecondAlways)
+		p.relate(t.post, t.postDone, secondWaits|forcesSecondAlways)
+		p.relate(begin, t.pre, countedBySecond)
+		p.relate(begin, t.preDone, countedBySecond)
+		p.relate(end, t.post, countedBySecond)
+		p.relate(end, t.postDone, countedBySecond)
+		p.rounds[side{r.Index, v, noStep}] = t
 	}
 }
 
 func (p *planner) orderRounds(r *status.Resource) {
-	var before []id
+	var before []stepID
 	for _, v := range notifyOrder {
-		if t, ok := p.rounds[side{r.Index, v, none}]; ok {
-			p.relateAll(before, []id{t.pre}, waits)
+		if t, ok := p.rounds[side{r.Index, v, noStep}]; ok {
+			p.relateAll(before, []stepID{t.pre}, secondWaits)
 			before = append(before, t.postDone)
 		}
 	}
@@ -55,24 +56,24 @@ func (p *planner) orderRounds(r *status.Resource) {
 // promotion go only to the new nodes.
 func (p *planner) notifyInstances(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
-		t, ok := p.rounds[side{r.Index, v, none}]
-		if !ok || v != stop && !slices.ContainsFunc(p.members(side{r.Index, v, none}), p.happens) {
+		t, ok := p.rounds[side{r.Index, v, noStep}]
+		if !ok || v != stop && !slices.ContainsFunc(p.primitiveSteps(side{r.Index, v, noStep}), p.willRun) {
 			continue
 		}
 		for _, c := range p.primitives(r) {
-			for _, x := range p.all(c, recurring) {
+			for _, x := range p.findAll(c, recurring) {
 				if p.node[c] == p.steps[x].node && (v != stop || !p.anyNeeded(c, stop)) {
-					p.relate(t.postDone, x, waits)
+					p.relate(t.postDone, x, secondWaits)
 				}
 			}
 			rsc := &p.s.Resources[c]
-			before, after := rsc.Active, rsc.Active
+			before, after := rsc.Active, rsc.Active // the nodes that get the "pre" and the "post" notification
 			if v.up() {
 				after = []status.NodeID{p.node[c]}
 			}
 			if v == promote {
-				if p.willStop(c, p.node[c]) && !p.happens(p.at(c, start)) {
-					continue // it is down by then
+				if p.willStop(c, p.node[c]) && !p.willRun(p.findAny(c, start)) {
+					continue // the instance has stopped before the promotion
 				}
 				before = after
 			}
@@ -98,7 +99,7 @@ func (p *planner) notifyOfFencing() {
 			switch r, c := &p.s.Resources[i], p.cloneOf(i); {
 			case !p.willStop(i, n):
 			case c != nil && c.Notify:
-				p.notifyOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
+				p.notifyOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, noStep}])
 			case c == nil && r.Notify: // such as the container of a bundle with notify=true, which has no siblings
 				p.notifyOfLoss(r, fencing, nil, round{})
 			}
@@ -106,66 +107,68 @@ func (p *planner) notifyOfFencing() {
 	}
 }
 
-func (p *planner) notifyOfLoss(r *status.Resource, fencing id, members []status.ResID, t round) {
-	newMilestone := func(when, task string) id {
+// notifyOfLoss sends "post stop" to the surviving members after the fencing has stopped instance r. t is the clone's stop round.
+func (p *planner) notifyOfLoss(r *status.Resource, fencing stepID, members []status.ResID, t round) {
+	newMilestone := func(when, task string) stepID {
 		key := r.ID + "_" + when + "_notify_stonith_0"
-		if x := p.keyed(r.Index, key, status.NoNode); x != none {
+		if x := p.findByKey(r.Index, key, status.NoNode); x != noStep {
 			return x
 		}
-		return p.new(step{verb: milestone, task: task, key: key, res: r.Index, node: status.NoNode, pseudo: true, needed: true,
-			notice: notice{when, "stop", "stonith"}})
+		return p.addStep(step{verb: milestone, task: task, key: key, res: r.Index, node: status.NoNode, pseudo: true, needed: true,
+			notification: notification{when, "stop", "stonith"}})
 	}
 	post, confirmed := newMilestone("post", "notify"), newMilestone("confirmed-post", "notified")
-	p.relate(fencing, post, waits)
-	p.relate(post, confirmed, waits)
+	p.relate(fencing, post, secondWaits)
+	p.relate(post, confirmed, secondWaits)
 	for _, c := range members {
 		rsc := &p.s.Resources[c]
 		for _, m := range rsc.Active {
 			if p.willBeFenced(m) || p.willStop(c, m) {
 				continue
 			}
-			if x := p.addNotify(rsc, m, "post", stop, t); x != none {
-				p.steps[x].notice.key = "stonith"
-				p.relate(post, x, waits)
-				p.relate(x, confirmed, waits)
+			if x := p.addNotify(rsc, m, "post", stop, t); x != noStep {
+				p.steps[x].notification.key = "stonith"
+				p.relate(post, x, secondWaits)
+				p.relate(x, confirmed, secondWaits)
 			}
-			p.relateAll([]id{confirmed}, p.all(c, recurring), waits)
+			p.relateAll([]stepID{confirmed}, p.findAll(c, recurring), secondWaits)
 		}
 	}
 }
 
 // willStop reports whether r will be stopped on n.
 func (p *planner) willStop(r status.ResID, n status.NodeID) bool {
-	return p.happens(p.find(r, stop, n))
+	return p.willRun(p.find(r, stop, n))
 }
 
-// happens reports whether a step will be carried out.
-func (p *planner) happens(x id) bool {
-	return x != none && (p.steps[x].needed || p.steps[x].underway) && !p.steps[x].impossible
+// willRun reports whether a step will be carried out.
+func (p *planner) willRun(x stepID) bool {
+	return x != noStep && (p.steps[x].needed || p.steps[x].underway) && !p.steps[x].impossible
 }
 
-// addNotify returns the "pre" or "post" notify action for one instance on n, or none if that instance is not notified.
-func (p *planner) addNotify(r *status.Resource, n status.NodeID, when string, v verb, t round) id {
-	begin, end, about := t.pre, t.preDone, notice{when, tasks[v], tasks[v]}
+// addNotify returns the "pre" or "post" notify action for one instance on n, or noStep if that instance is not notified.
+func (p *planner) addNotify(r *status.Resource, n status.NodeID, when string, v verb, t round) stepID {
+	begin, end, subject := t.pre, t.preDone, notification{when, tasks[v], tasks[v]}
 	if when == "post" {
-		begin, end, about.key = t.post, t.postDone, tasks[v.end()]
+		begin, end, subject.key = t.post, t.postDone, tasks[v.end()]
 	}
 	first := p.steps[begin]
 	if n == status.NoNode || !r.Managed || p.willBeFenced(n) || !p.usable(&p.s.Nodes[n]) || v != stop && !first.needed || first.impossible {
-		return none
+		return noStep
 	}
 	key := r.ID + "_" + when + "_notify_" + tasks[v] + "_0"
-	if x := p.keyed(r.Index, key, n); x != none {
+	if x := p.findByKey(r.Index, key, n); x != noStep {
 		p.steps[x].needed = p.steps[x].needed || first.needed
 		return x
 	}
-	node, away := &p.s.Nodes[n], p.outOfReach(n)
-	if away && when == "post" || node.Kind == status.Guest && !r.ActiveOn(n) && p.node[p.s.Resources[node.Connection].Container] == status.NoNode {
-		return none
+	node, unreachable := &p.s.Nodes[n], p.unreachable(n)
+	guestNeverStarts := node.Kind == status.Guest && !r.ActiveOn(n) && p.node[p.s.Resources[node.Connection].Container] == status.NoNode
+	if unreachable && when == "post" || guestNeverStarts {
+		return noStep
 	}
-	x := p.new(step{verb: notify, key: key, res: r.Index, node: n, notice: about, needed: first.needed, impossible: away})
-	p.relate(begin, x, waits)
-	p.relate(x, end, waits)
+	x := p.addStep(step{verb: notify, key: key, res: r.Index, node: n, notification: subject, needed: first.needed, impossible: unreachable})
+	p.relate(begin, x, secondWaits)
+	p.relate(x, end, secondWaits)
 	return x
 }
 

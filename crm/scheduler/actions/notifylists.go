@@ -9,7 +9,7 @@ import (
 	"systole/crm/status"
 )
 
-// entry is an instance in one of the lists, and its node.
+// entry is a clone instance and its node, in one of the lists that agents receive with a notification.
 type entry struct{ name, node string }
 
 // notifyLists returns the CRM_meta_notify_* variables for an instance: which instances start, stop and so on, and where.
@@ -28,7 +28,9 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 			lists[list] = append(lists[list], entry{rsc.ID, p.s.NameOf(n)})
 		}
 		for _, x := range p.stepsOf[i] {
-			if s := &p.steps[x]; s.needed && (!s.impossible || s.verb == stop && p.s.Nodes[s.node].Kind != status.Guest) && s.verb <= demote {
+			s := &p.steps[x] // a needed stop is listed even if it is impossible, except on a guest node
+			announced := s.needed && (!s.impossible || s.verb == stop && p.s.Nodes[s.node].Kind != status.Guest)
+			if announced && s.verb <= demote { // start, stop, promote or demote
 				add(tasks[s.verb], s.node)
 			}
 		}
@@ -53,7 +55,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 		for _, e := range slices.CompactFunc(entries, func(a, b entry) bool { return a.name == b.name }) {
 			names, nodes = append(names, e.name), append(nodes, e.node)
 		}
-		for _, key := range [...]string{list, cmp.Or(older[list], list)} {
+		for _, key := range [...]string{list, cmp.Or(legacyListNames[list], list)} {
 			m[meta+"notify_"+key+"_resource"] = joinList(names)
 			if list != "inactive" {
 				m[meta+"notify_"+key+"_uname"] = joinList(nodes)
@@ -64,11 +66,11 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
 		all = append(all, node.Name)
-		known := p.discoverable(c.Index, n) || node.Kind == status.Member && p.willBeFenced(n)
-		if c.Parent != status.NoRes { // of what is inside bundles, only its own counts
-			known = !node.BundleOnly || p.s.Resources[node.Connection].Parent == c.Parent
+		eligible := p.discoverable(c.Index, n) || node.Kind == status.Member && p.willBeFenced(n)
+		if c.Parent != status.NoRes { // the clone is in a bundle: leave out the guest nodes of other bundles
+			eligible = !node.BundleOnly || p.s.Resources[node.Connection].Parent == c.Parent
 		}
-		if known && p.in.Considered(c.Index, n) {
+		if eligible && p.in.Considered(c.Index, n) {
 			usable = append(usable, node.Name)
 		}
 		host := node.Name
@@ -86,7 +88,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 }
 
 // older are the former names of two lists; agents may know either.
-var older = map[string]string{"promoted": "master", "unpromoted": "slave"}
+var legacyListNames = map[string]string{"promoted": "master", "unpromoted": "slave"}
 
 // joinList joins a list with spaces. An empty list becomes one space, which agents expect.
 func joinList(list []string) string {
@@ -96,7 +98,7 @@ func joinList(list []string) string {
 	return strings.Join(list, " ")
 }
 
-// cloneOf returns the clone that a resource is part of, or itself; nil for none.
+// cloneOf returns the clone that contains r, or r itself if it is a clone. Otherwise it returns nil.
 func (p *planner) cloneOf(r status.ResID) *status.Resource {
 	for ; r != status.NoRes; r = p.s.Resources[r].Parent {
 		if p.s.Resources[r].Kind == model.Clone {

@@ -24,11 +24,11 @@ const (
 type side struct {
 	res  status.ResID
 	verb verb
-	step id // a milestone; none for a resource
+	step stepID // a milestone; noStep for a resource
 }
 
 // undone returns the opposite action of the same resource: stop for start, demote for promote.
-func (s side) undone() side { return side{s.res, s.verb.opposite(), none} }
+func (s side) undone() side { return side{s.res, s.verb.opposite(), noStep} }
 
 // actionSet is a list of resources that all carry out the same verb.
 type actionSet struct {
@@ -49,14 +49,15 @@ type order struct {
 //
 // A mandatory order "a, then b" stops b when a stops, and it does so through the starts (see addStart in moves.go):
 //
-//	a restarts:     its start is needed and pulls b's start. b is running, so it must stop first.
-//	a has no node:  its start is impossible and gates b's start. b stops, and stays down.
+//	a restarts:     its start is needed and forces b's start. b is running, so it must stop first.
+//	a has no node:  its start is impossible and blocks b's start. b stops, and stays down.
 //
 // The backward half alone stops nothing. It orders b's stop before a's, and keeps a up if b is blocked and both are primitives.
 var orderEffects = [...]struct{ forward, oneway, backward effects }{
-	mandatory: {forward: waits | pulls | gates, oneway: waits | gatesWeakly, backward: waits | gatesIfStuck | cancelsMigration},
-	optional:  {forward: waits | optionalOrder, oneway: waits | optionalOrder, backward: waits | optionalOrder},
-	serialize: {forward: waits, oneway: waits},
+	mandatory: {forward: secondWaits | forcesSecond | blocksSecond, oneway: secondWaits | blocksUnlessReached,
+		backward: secondWaits | blocksIfStuck | cancelsMigration},
+	optional:  {forward: secondWaits | optionalOrder, oneway: secondWaits | optionalOrder, backward: secondWaits | optionalOrder},
+	serialize: {forward: secondWaits, oneway: secondWaits},
 }
 
 func (p *planner) readOrders() {
@@ -71,8 +72,8 @@ func (p *planner) readOrders() {
 			p.orderSets(o, k, mirrored)
 			continue
 		}
-		first := actionSet{p.named(o.First), verbOf(o.FirstAction, start)}
-		p.addOrders(first, actionSet{p.named(o.Then), verbOf(o.ThenAction, first.do)}, k, mirrored, o)
+		first := actionSet{p.resolveName(o.First), verbOf(o.FirstAction, start)}
+		p.addOrders(first, actionSet{p.resolveName(o.Then), verbOf(o.ThenAction, first.do)}, k, mirrored, o)
 	}
 }
 
@@ -81,8 +82,8 @@ func (p *planner) addOrders(firsts, seconds actionSet, k kind, mirrored bool, o 
 	e := orderEffects[k]
 	for _, a := range firsts.members {
 		for _, b := range seconds.members {
-			x, y := side{a, firsts.do, none}, side{b, seconds.do, none}
-			switch n := p.minimum(a, o); {
+			x, y := side{a, firsts.do, noStep}, side{b, seconds.do, noStep}
+			switch n := p.minInstances(a, o); {
 			case a == b:
 			case n > 0 && x.verb == start && k != serialize:
 				p.addOneOrMore("clone-one-or-more:"+o.ID, n, actionSet{[]status.ResID{a}, start}, actionSet{[]status.ResID{b}, y.verb}, k, mirrored)
@@ -95,8 +96,8 @@ func (p *planner) addOrders(firsts, seconds actionSet, k kind, mirrored bool, o 
 	}
 }
 
-// minimum returns how many instances of a clone that comes first must be up for what follows; 0 for all there are.
-func (p *planner) minimum(a status.ResID, o *model.Order) int32 {
+// minInstances returns how many instances of clone a must be up before the second side of o may act. 0 means an ordinary order.
+func (p *planner) minInstances(a status.ResID, o *model.Order) int32 {
 	r := &p.s.Resources[a]
 	if r.Kind != model.Clone {
 		return 0
@@ -112,28 +113,28 @@ func (p *planner) minimum(a status.ResID, o *model.Order) int32 {
 
 // orderSets puts the members of each set into their order, and each set behind the one before it.
 func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
-	var before actionSet
+	var previous actionSet
 	for i := range o.Sets {
 		set := &o.Sets[i]
-		now := actionSet{do: verbOf(set.Action, start)}
+		current := actionSet{do: verbOf(set.Action, start)}
 		for _, name := range set.Members {
-			now.members = append(now.members, p.named(name)...)
+			current.members = append(current.members, p.resolveName(name)...)
 		}
 		inner := k
 		if set.Kind != "" {
 			inner = kindOf(set.Kind, "")
 		}
-		for j := range now.members {
-			after := now.members[j+1:]
-			if inner != serialize {
+		for j := range current.members {
+			after := current.members[j+1:]
+			if inner != serialize { // order each member only before the next; serialize orders it before all later ones
 				after = after[:min(1, len(after))]
 			}
 			if set.Sequential == "" || cib.True(set.Sequential) {
-				p.addOrders(actionSet{now.members[j : j+1], now.do}, actionSet{after, now.do}, inner, mirrored, o)
+				p.addOrders(actionSet{current.members[j : j+1], current.do}, actionSet{after, current.do}, inner, mirrored, o)
 			}
 		}
 		if i > 0 {
-			last, firsts, seconds := &o.Sets[i-1], before, now
+			last, firsts, seconds := &o.Sets[i-1], previous, current
 			if cib.True(last.Sequential) {
 				firsts.members = firsts.members[max(len(firsts.members)-1, 0):]
 			}
@@ -146,31 +147,31 @@ func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
 				p.addOrders(firsts, seconds, k, mirrored, o)
 			}
 		}
-		before = now
+		previous = current
 	}
 }
 
 // addOneOrMore makes seconds wait, through a milestone, until any "needed" of firsts have acted.
 func (p *planner) addOneOrMore(name string, needed int32, firsts, seconds actionSet, k kind, mirrored bool) {
-	x := p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: status.NoNode, pseudo: true, atLeast: needed})
+	x := p.addStep(step{verb: milestone, task: name, key: name, res: status.NoRes, node: status.NoNode, pseudo: true, atLeast: needed})
 	m := side{status.NoRes, milestone, x}
 	for _, a := range firsts.members {
-		p.orders = append(p.orders, order{side{a, firsts.do, none}, m, waits | counts, false})
+		p.orders = append(p.orders, order{side{a, firsts.do, noStep}, m, secondWaits | countedBySecond, false})
 	}
 	for _, b := range seconds.members {
-		y := side{b, seconds.do, none}
-		p.orders = append(p.orders, order{m, y, waits | gates, false})
+		y := side{b, seconds.do, noStep}
+		p.orders = append(p.orders, order{m, y, secondWaits | blocksSecond, false})
 		for _, a := range firsts.members {
 			if mirrored {
-				p.orders = append(p.orders, order{y.undone(), side{a, firsts.do.opposite(), none}, orderEffects[k].backward, true})
+				p.orders = append(p.orders, order{y.undone(), side{a, firsts.do.opposite(), noStep}, orderEffects[k].backward, true})
 			}
 		}
 	}
 }
 
-// named returns the resources that a constraint's name stands for: one, or those of a tag or template. The name of what a clone or
-// bundle copies means the whole.
-func (p *planner) named(name string) []status.ResID {
+// resolveName returns the resources for a name in a constraint: one resource, or all those of a tag or template. The name of a resource
+// inside a clone or bundle stands for that clone or bundle.
+func (p *planner) resolveName(name string) []status.ResID {
 	if name == "" {
 		return nil
 	}
@@ -179,18 +180,18 @@ func (p *planner) named(name string) []status.ResID {
 	}
 	var out []status.ResID
 	for _, member := range p.s.Config.Tags[name] {
-		out = append(out, p.named(member)...)
+		out = append(out, p.resolveName(member)...)
 	}
 	for i := range p.s.Resources {
 		if r := &p.s.Resources[i]; r.BaseID == name || r.Config.Template == name && r.Kind == model.Primitive {
-			out = append(out, p.whole(r.Index))
+			out = append(out, p.enclosingClone(r.Index))
 		}
 	}
 	return slices.Compact(out)
 }
 
-// whole returns the clone or bundle a resource is part of, or itself.
-func (p *planner) whole(r status.ResID) status.ResID {
+// enclosingClone returns the clone or bundle a resource is part of, or itself.
+func (p *planner) enclosingClone(r status.ResID) status.ResID {
 	for x := r; x != status.NoRes; x = p.s.Resources[x].Parent {
 		if isCloneOrBundle(&p.s.Resources[x]) {
 			r = x
@@ -213,9 +214,9 @@ func kindOf(text, points string) kind {
 	return mandatory
 }
 
-func verbOf(action string, other verb) verb {
+func verbOf(action string, fallback verb) verb {
 	if v := slices.Index(tasks[:running], action); v >= 0 {
 		return verb(v)
 	}
-	return other
+	return fallback
 }

@@ -1,4 +1,5 @@
-// Package actions decides what is done to take a cluster where the placement wants it, and in which order. See DESIGN.md.
+// Package actions plans the actions that take a cluster from its current state to a placement, and their order. It creates
+// candidate actions (steps), links them by dependencies (relations), and solves which steps are needed and which are impossible.
 package actions
 
 import (
@@ -15,8 +16,7 @@ import (
 type Input struct {
 	Status *status.Status
 	*placement.Placement
-	// These are facts about the run, see the scheduler's options.
-	Sanitized, PlanOnly bool
+	Sanitized, PlanOnly bool // these fields are described in scheduler.Options
 	TransitionID        int
 	Memory              *status.Memory
 }
@@ -32,12 +32,9 @@ type Action struct {
 	Runnable       bool
 	Pseudo         bool // it runs nothing, and only orders other actions
 	InGraph        bool
-	// Reason says why the action is required, or why it cannot run; "" if unknown.
-	Reason string
-	// Cause is the action whose need or impossibility led to this one's, 0 for none.
-	Cause transition.ActionID
-	// Before are the actions that must be finished first.
-	Before []transition.ActionID
+	Reason         string                // why the action is required, or why it cannot run; "" if unknown
+	Cause          transition.ActionID   // the action that made this one needed or impossible; 0 for none
+	Before         []transition.ActionID // the actions that must finish first
 }
 
 // Change is one line of the transition summary.
@@ -58,17 +55,15 @@ type Change struct {
 	From, To string
 	// FenceAction is reboot, off or on; "" for a resource.
 	FenceAction string
-	// Unplaced says that the only reason is that the resource has no node. With is the resource that it has to run with, if that is the reason.
+	// Unplaced is true if the only reason is that the resource has no node. With names the colocated resource that blocks it.
 	Unplaced bool
 	With     string
 }
 
 // Plan is every action considered, those that will not happen included, and the summary.
 type Plan struct {
-	// Actions are in order of creation; an action's ID is its index plus one.
-	Actions []Action
-	// Changes is the transition summary, in the order printed.
-	Changes []Change
+	Actions []Action // in order of creation; an action's ID is its index plus one
+	Changes []Change // the transition summary, in the order printed
 }
 
 // Result is what is to be done.
@@ -89,18 +84,18 @@ type planner struct {
 	node []status.NodeID
 
 	steps     []step
-	stepsOf   [][]id // the steps of each resource
+	stepsOf   [][]stepID // the steps of each resource
 	relations []relation
 	moves     []move     // by resource
-	fences    []id       // by node
+	fences    []stepID   // by node
 	nodePlans []nodePlan // by node
 	// fenced and leaving are the fencings and shutdowns that will happen.
-	fenced, leaving []id
-	reloads         []id                               // candidates for reload-agent, decided after solve
-	unfences        []id                               // by node: its unfencing step
-	loadStopped     []id                               // by node: its load_stopped step; nil if utilization does not count
-	lists           map[status.ResID]map[string]string // what notified agents read, by clone
-	rounds          map[side]round
+	fenced, leaving []stepID
+	reloads         []stepID                           // candidates for reload-agent, decided after solve
+	unfences        []stepID                           // by node: its unfencing step
+	loadStopped     []stepID                           // by node: its load_stopped step; nil if utilization does not count
+	lists           map[status.ResID]map[string]string // by clone: the cached result of notifyLists
+	rounds          map[side]round                     // by clone and verb: the milestones of the notifications
 	orders          []order
 }
 
@@ -141,15 +136,15 @@ func Make(in Input) *Result {
 	}
 	p.fenceAndShutDown()
 	// Relate the steps to each other, and solve which are needed and which impossible.
-	p.each(p.afterFencing)
-	p.each(p.throughConnections)
+	p.each(p.orderAfterFencing)
+	p.each(p.orderAroundConnections)
 	p.notifyOfFencing()
 	p.each(p.orderGroup)
 	p.applyOrders()
 	p.colocations()
 	p.each(p.orderAfterContainer)
-	p.each(p.afterUnfencing)
-	p.each(p.afterProbes)
+	p.each(p.orderAfterUnfencing)
+	p.each(p.orderAfterProbes)
 	for _, r := range in.Order {
 		p.addMemberPlaceholders(&p.s.Resources[r])
 	}
@@ -168,9 +163,9 @@ func newPlanner(in Input) *planner {
 	s := in.Status
 	p := &planner{in: in, s: s, ev: s.Evaluator(), node: slices.Clone(in.Node),
 		lists: map[status.ResID]map[string]string{}, rounds: map[side]round{},
-		stepsOf: make([][]id, len(s.Resources)), moves: make([]move, len(s.Resources)),
+		stepsOf: make([][]stepID, len(s.Resources)), moves: make([]move, len(s.Resources)),
 		steps: make([]step, 0, 4*len(s.Resources)), relations: make([]relation, 0, 16*len(s.Resources)), // typical sizes
-		fences: slices.Repeat([]id{none}, len(s.Nodes)), unfences: slices.Repeat([]id{none}, len(s.Nodes))}
+		fences: slices.Repeat([]stepID{noStep}, len(s.Nodes)), unfences: slices.Repeat([]stepID{noStep}, len(s.Nodes))}
 	p.ev.BundleHost, p.ev.Memory = p.bundleHost, in.Memory
 	return p
 }

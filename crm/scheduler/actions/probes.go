@@ -35,17 +35,17 @@ func (p *planner) probe(r *status.Resource, node *status.Node) {
 		for _, c := range r.Children {
 			p.probe(&p.s.Resources[c], node)
 		}
-	case !p.known(r, node.Index) && p.needsProbe(r, node):
+	case !p.stateKnown(r, node.Index) && p.needsProbe(r, node):
 		unreachable := node.Pending || p.willBeFenced(node.Index) && p.node[node.Connection] == status.NoNode
-		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: unreachable})
+		p.addStep(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: unreachable})
 		p.ensureUnfence(node.Index)
 	}
 }
 
-// unprobed reports whether anything is still to be probed on a node.
-func (p *planner) unprobed(node *status.Node) bool {
+// hasPendingProbes reports whether anything is still to be probed on a node.
+func (p *planner) hasPendingProbes(node *status.Node) bool {
 	return p.s.Options.Probes && !node.DiscoveryOff && slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool {
-		return r.Kind == model.Primitive && !p.known(&r, node.Index) && p.needsProbe(&r, node)
+		return r.Kind == model.Primitive && !p.stateKnown(&r, node.Index) && p.needsProbe(&r, node)
 	})
 }
 
@@ -55,7 +55,7 @@ func (p *planner) needsProbe(r *status.Resource, node *status.Node) bool {
 		return false // an orphan has no configuration to probe with
 	}
 	if home := p.replicaNode(r); home != status.NoNode || node.BundleOnly {
-		return home == node.Index
+		return home == node.Index // a bundle's service is probed only in its own container, and nothing else is probed there
 	}
 	needsMember := r.FenceDevice || r.RemoteConnection
 	switch {
@@ -113,38 +113,41 @@ func (p *planner) instanceToProbe(r *status.Resource, n status.NodeID) status.Re
 	return r.Children[0]
 }
 
-// afterProbes lets a resource start only when it is known where it runs.
-func (p *planner) afterProbes(r *status.Resource) {
+// orderAfterProbes makes the start of r wait for its probes, so that a resource that already runs is not started a second time.
+func (p *planner) orderAfterProbes(r *status.Resource) {
 	if r.Kind != model.Primitive {
 		return
 	}
-	p.afterGuests(r)
-	starts, copies, e := p.all(r.Index, start), p.alike(r), waits
+	p.orderAfterGuestStops(r)
+	starts, copies := p.findAll(r.Index, start), p.anonymousCopies(r)
+	e := secondWaits
 	if c := p.cloneOf(r.Index); c != nil {
-		starts = p.all(c.Index, start)
+		starts = p.findAll(c.Index, start)
 	}
-	if !r.IsActive() {
-		e |= gates
+	if !r.IsActive() { // if a probe cannot run, r might be active on that node, and must not start
+		e |= blocksSecond
 	}
-	for _, x := range p.all(r.Index, probe) {
-		p.relateAll([]id{x}, starts, e)
+	for _, x := range p.findAll(r.Index, probe) {
+		p.relateAll([]stepID{x}, starts, e)
 		for _, c := range copies { // an inactive instance might be running on the node that cannot be probed
 			if p.steps[x].impossible && !c.IsActive() {
-				p.relate(x, p.at(c.Index, start), waits|gates)
+				p.relate(x, p.findAny(c.Index, start), secondWaits|blocksSecond)
 			}
 		}
 	}
 }
 
-// afterGuests makes a start wait for the stop of each guest in which the resource might run but can no longer be probed.
-func (p *planner) afterGuests(r *status.Resource) {
+// orderAfterGuestStops makes a start wait for the stop of each guest in which the resource might run but can no longer be probed.
+func (p *planner) orderAfterGuestStops(r *status.Resource) {
 	if !p.s.Options.Probes {
 		return
 	}
-	for _, x := range p.all(r.Index, start) {
+	for _, x := range p.findAll(r.Index, start) {
 		for i := range p.s.Nodes {
-			if node := &p.s.Nodes[i]; node.Kind == status.Guest && node.Index != p.steps[x].node && !p.guestStays(node) && !p.known(r, node.Index) && p.needsProbe(r, node) {
-				p.relateAll(p.all(p.s.Resources[node.Connection].Container, stop), []id{x}, waits|unlessLive)
+			node := &p.s.Nodes[i]
+			otherGuestLeaves := node.Kind == status.Guest && node.Index != p.steps[x].node && !p.guestStays(node)
+			if otherGuestLeaves && !p.stateKnown(r, node.Index) && p.needsProbe(r, node) {
+				p.relateAll(p.findAll(p.s.Resources[node.Connection].Container, stop), []stepID{x}, secondWaits|unlessFirstMigrates)
 			}
 		}
 	}
@@ -152,19 +155,20 @@ func (p *planner) afterGuests(r *status.Resource) {
 
 // usable reports whether a node answers, or will when its connection is up.
 func (p *planner) usable(node *status.Node) bool {
-	if node.Unclean && p.outOfReach(node.Index) || p.willBeFenced(node.Index) && node.Kind == status.Member {
+	if node.Unclean && p.unreachable(node.Index) || p.willBeFenced(node.Index) && node.Kind == status.Member {
 		return false
 	}
 	return node.Online || node.Connection != status.NoRes && p.node[node.Connection] != status.NoNode
 }
 
-// known reports whether a resource's state on a node is known. For an anonymous clone, that of any instance is enough.
-func (p *planner) known(r *status.Resource, n status.NodeID) bool {
-	return r.Known.Has(n) || p.s.Whole(r.Index) != r.Index && slices.ContainsFunc(p.alike(r), func(c *status.Resource) bool { return c.Known.Has(n) })
+// stateKnown reports whether a resource's state on a node is known. For an anonymous clone, that of any instance is enough.
+func (p *planner) stateKnown(r *status.Resource, n status.NodeID) bool {
+	knownHere := func(c *status.Resource) bool { return c.Known.Has(n) }
+	return knownHere(r) || p.s.Whole(r.Index) != r.Index && slices.ContainsFunc(p.anonymousCopies(r), knownHere)
 }
 
-// alike returns the copies of a resource in all instances of an anonymous clone. A node knows them by one name.
-func (p *planner) alike(r *status.Resource) (copies []*status.Resource) {
+// anonymousCopies returns the copies of a resource in all instances of an anonymous clone. A node knows them by one name.
+func (p *planner) anonymousCopies(r *status.Resource) (copies []*status.Resource) {
 	for _, i := range p.primitives(&p.s.Resources[p.s.Whole(r.Index)]) {
 		if c := &p.s.Resources[i]; c.BaseID == r.BaseID {
 			copies = append(copies, c)

@@ -13,14 +13,14 @@ import (
 
 // This file schedules and cancels recurring operations, which are mostly monitors.
 
-// recurring makes a resource's recurring operations for the role it is to have.
+// recurring schedules the recurring operations for the planned role of r, and cancels those for other roles.
 func (p *planner) recurring(r *status.Resource) {
 	place, role := p.in.Node[r.Index], p.in.Role[r.Index]
 	if !r.Managed && r.IsActive() && r.Role != status.RoleStarted {
-		role = r.Role // it stays as it is
+		role = r.Role // an unmanaged resource keeps its current role
 	}
 	if r.Maintenance {
-		for _, x := range p.all(r.Index, recurring) {
+		for _, x := range p.findAll(r.Index, recurring) {
 			if s := p.steps[x]; !p.s.Nodes[s.node].Shutdown {
 				p.cancel(r, s.node, s.task, s.interval, "maintenance mode")
 			}
@@ -36,75 +36,76 @@ func (p *planner) recurring(r *status.Resource) {
 			continue
 		}
 		meta := p.ev.OpMeta(r.Index, op.Name, uint32(ms), false)
-		if v, there := meta.Values["enabled"]; there && !cib.True(v) {
+		if v, exists := meta.Values["enabled"]; exists && !cib.True(v) {
 			continue
 		}
-		switch on := effective.ParseRole(meta.Values["role"]); {
-		case on == status.RoleStopped:
+		switch opRole := effective.ParseRole(meta.Values["role"]); {
+		case opRole == status.RoleStopped:
 			p.monitorStopped(r, op.Name, uint32(ms), place)
 		case place == status.NoNode:
-		case on == role || on == status.RoleUnknown && role != status.RolePromoted:
-			p.recur(r, op.Name, uint32(ms), place)
+		case opRole == role || opRole == status.RoleUnknown && role != status.RolePromoted:
+			p.ensureRecurring(r, op.Name, uint32(ms), place)
 		default:
-			p.endBefore(r, op.Name, uint32(ms), place)
+			p.cancelBeforeRoleChange(r, op.Name, uint32(ms), place)
 		}
 	}
 }
 
-// endBefore ends an operation that is for another role before the role changes.
-func (p *planner) endBefore(r *status.Resource, task string, interval uint32, n status.NodeID) {
+// cancelBeforeRoleChange cancels a recurring operation of the old role before r is promoted or demoted on n.
+func (p *planner) cancelBeforeRoleChange(r *status.Resource, task string, interval uint32, n status.NodeID) {
 	x := p.findRecurring(r.Index, n, task, interval)
-	if x == none || p.stops(r) {
+	if x == noStep || p.stopsWhereActive(r) {
 		return
 	}
 	p.steps[x].needed = false
 	for _, v := range [...]verb{promote, demote} {
-		if y := p.find(r.Index, v, n); y != none && p.steps[y].needed {
-			p.relate(p.cancel(r, n, task, interval, ""), y, waits)
+		if y := p.find(r.Index, v, n); y != noStep && p.steps[y].needed {
+			p.relate(p.cancel(r, n, task, interval, ""), y, secondWaits)
 			return
 		}
 	}
 }
 
-func (p *planner) recur(r *status.Resource, task string, interval uint32, n status.NodeID) {
-	there := p.findRecurring(r.Index, n, task, interval) != none
-	x := p.operation(r.Index, n, task, interval)
+// ensureRecurring schedules a recurring operation on n, unless it is already running there. A restart of r schedules it again.
+func (p *planner) ensureRecurring(r *status.Resource, task string, interval uint32, n status.NodeID) {
+	exists := p.findRecurring(r.Index, n, task, interval) != noStep
+	x := p.recurringStep(r.Index, n, task, interval)
 	s := &p.steps[x]
-	s.needed, s.impossible = s.needed || !there, s.impossible || !p.usable(&p.s.Nodes[n])
+	s.needed, s.impossible = s.needed || !exists, s.impossible || !p.usable(&p.s.Nodes[n])
 	if r.Managed {
-		p.relate(p.find(r.Index, start, n), x, waits|pulls|gates)
-		p.relate(p.find(r.Index, promote, n), x, waits|gates)
+		p.relate(p.find(r.Index, start, n), x, secondWaits|forcesSecond|blocksSecond)
+		p.relate(p.find(r.Index, promote, n), x, secondWaits|blocksSecond)
 	}
 	if p.in.Role[r.Index] != status.RolePromoted {
-		p.relateAll(p.all(r.Index, demote), []id{x}, waits|gatesIfNeeded)
+		p.relateAll(p.findAll(r.Index, demote), []stepID{x}, secondWaits|blocksIfNeeded)
 	}
 }
 
 // monitorStopped schedules an operation for role Stopped on every node except the resource's planned one.
 func (p *planner) monitorStopped(r *status.Resource, task string, interval uint32, place status.NodeID) {
-	if p.s.Whole(r.Index) != r.Index {
+	if p.s.Whole(r.Index) != r.Index { // not supported for the instances of an anonymous clone
 		return
 	}
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
 		if n == place {
-			if x := p.findRecurring(r.Index, n, task, interval); x != none {
-				p.relate(p.cancel(r, n, task, interval, ""), p.find(r.Index, start, n), waits)
+			if x := p.findRecurring(r.Index, n, task, interval); x != noStep {
+				p.relate(p.cancel(r, n, task, interval, ""), p.find(r.Index, start, n), secondWaits)
 			}
 			continue
 		}
-		there := p.findRecurring(r.Index, n, task, interval) != none
-		x := p.operation(r.Index, n, task, interval)
-		p.steps[x].needed = !there || p.willStop(r.Index, n)
+		exists := p.findRecurring(r.Index, n, task, interval) != noStep
+		x := p.recurringStep(r.Index, n, task, interval)
+		p.steps[x].needed = !exists || p.willStop(r.Index, n)
 		p.steps[x].impossible = !responsive(node)
-		p.relate(p.find(r.Index, stop, n), x, waits)
-		p.relate(p.find(r.Index, probe, n), x, waits)
+		p.relate(p.find(r.Index, stop, n), x, secondWaits)
+		p.relate(p.find(r.Index, probe, n), x, secondWaits)
 	}
 }
 
-// findRecurring returns the step of a recurring operation on a node, or none.
-func (p *planner) findRecurring(r status.ResID, n status.NodeID, task string, interval uint32) id {
-	return p.keyed(r, transition.OpKey(p.s.Resources[r].ID, task, time.Duration(interval)*time.Millisecond), n)
+// findRecurring returns the step of a recurring operation on a node, or noStep.
+func (p *planner) findRecurring(r status.ResID, n status.NodeID, task string, interval uint32) stepID {
+	return p.findByKey(r, transition.OpKey(p.s.Resources[r].ID, task, time.Duration(interval)*time.Millisecond), n)
 }
 
 // isDuplicateOp reports whether operation i shares its name and interval with another, so that results would be ambiguous.

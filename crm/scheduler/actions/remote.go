@@ -10,70 +10,71 @@ import (
 
 // probesBeforeStop returns the probes of r for which a stop may wait. It leaves out those behind a connection that moves
 // or stops: they wait for stops themselves, which would form a cycle.
-func (p *planner) probesBeforeStop(r status.ResID) []id {
-	return slices.DeleteFunc(p.all(r, probe), func(x id) bool {
+func (p *planner) probesBeforeStop(r status.ResID) []stepID {
+	return slices.DeleteFunc(p.findAll(r, probe), func(x stepID) bool {
 		n := p.steps[x].node
 		if n == status.NoNode {
 			return true
 		}
-		c := p.s.Nodes[n].Connection
-		return c != status.NoRes && (p.s.CurrentNode(c) != p.node[c] || p.stops(&p.s.Resources[c]))
+		conn := p.s.Nodes[n].Connection
+		return conn != status.NoRes && (p.s.CurrentNode(conn) != p.node[conn] || p.stopsWhereActive(&p.s.Resources[conn]))
 	})
 }
 
-// throughConnections orders the steps of r on remote and guest nodes after the connection's start, or before its stop.
-func (p *planner) throughConnections(r *status.Resource) {
+// orderAroundConnections orders the steps of r on remote and guest nodes after the connection's start, or before its stop.
+func (p *planner) orderAroundConnections(r *status.Resource) {
 	for _, x := range p.stepsOf[r.Index] {
 		s := &p.steps[x]
 		if s.node == status.NoNode || p.s.Nodes[s.node].Connection == status.NoRes {
 			continue
 		}
 		node := &p.s.Nodes[s.node]
-		c := &p.s.Resources[node.Connection]
-		up, down := p.at(c.Index, start), p.all(c.Index, stop)
+		conn := &p.s.Resources[node.Connection]
+		connStart, connStops := p.findAny(conn.Index, start), p.findAll(conn.Index, stop)
 		switch s.verb {
 		case start, promote:
-			up = p.placeholder(c.Index, start, false)
-			p.relate(up, x, waits|gates|unlessMoved)
-			if c.Container != status.NoRes {
-				p.relate(p.at(c.Container, start), x, waits|pulls|gates)
+			connStart = p.stepOrPlaceholder(conn.Index, start, false)
+			p.relate(connStart, x, secondWaits|blocksSecond|unlessSecondMigrates)
+			if conn.Container != status.NoRes {
+				p.relate(p.findAny(conn.Container, start), x, secondWaits|forcesSecond|blocksSecond)
 			}
-			if s.verb == start && (!c.IsActive() || c.PartialTarget != status.NoNode) {
-				for _, y := range p.all(r.Index, stop) {
+			// r keeps running on its old node until the new node is connected.
+			if s.verb == start && (!conn.IsActive() || conn.PartialTarget != status.NoNode) {
+				for _, y := range p.findAll(r.Index, stop) {
 					if p.steps[y].node != s.node {
-						p.relate(up, y, waits|unlessMoved|bestEffort)
+						p.relate(connStart, y, secondWaits|unlessSecondMigrates|bestEffort)
 					}
 				}
 			}
 		case migrateFrom, clearFailures:
-			p.relate(up, x, waits|gates)
+			p.relate(connStart, x, secondWaits|blocksSecond)
 		case recurring:
-			p.relate(up, x, waits|pulls|gates)
-			s.impossible = s.impossible || r.ActiveOn(s.node) && p.node[r.Index] == status.NoNode && !s.needed // it ends with the stop
+			p.relate(connStart, x, secondWaits|forcesSecond|blocksSecond)
+			s.impossible = s.impossible || r.ActiveOn(s.node) && p.node[r.Index] == status.NoNode && !s.needed // the stop ends it
 		case deleteHistory:
-			p.relate(up, x, waits)
+			p.relate(connStart, x, secondWaits)
 		case probe:
-			if p.node[c.Index] != status.NoNode {
-				p.relate(up, x, waits|gates)
+			if p.node[conn.Index] != status.NoNode {
+				p.relate(connStart, x, secondWaits|blocksSecond)
 				continue
 			}
-			if !s.impossible {
-				p.relateAll([]id{x}, down, waits)
+			if !s.impossible { // the connection is about to close: probe first
+				p.relateAll([]stepID{x}, connStops, secondWaits)
 			}
 		case stop, demote:
 			switch {
-			case p.outOfReach(s.node):
-			case p.willBeFenced(s.node) && (node.Kind == status.Guest || p.node[c.Index] == status.NoNode):
-			case p.nodePlans[s.node].outcome == reconnected:
-				p.relate(up, x, waits|gates)
-			case s.verb == stop || !p.willBeFenced(s.node):
-				e := waits
+			case p.unreachable(s.node): // the stop is impossible anyway
+			case p.willBeFenced(s.node) && (node.Kind == status.Guest || p.node[conn.Index] == status.NoNode): // fencing replaces the stop
+			case p.nodePlans[s.node].outcome == reconnected: // the broken connection must be restored before r can stop
+				p.relate(connStart, x, secondWaits|blocksSecond)
+			case s.verb == stop || !p.willBeFenced(s.node): // the normal case: r stops before the connection closes
+				e := secondWaits
 				if node.Kind == status.Remote { // a guest's connection goes where its container goes
-					e |= gatesIfStuck
+					e |= blocksIfStuck
 				}
-				for _, y := range down {
+				for _, y := range connStops {
 					p.relate(x, y, e)
-					p.relateAll(p.probesBeforeStop(r.Index), []id{y}, waits|bestEffort)
+					p.relateAll(p.probesBeforeStop(r.Index), []stepID{y}, secondWaits|bestEffort)
 				}
 			}
 		}

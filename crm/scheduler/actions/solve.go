@@ -17,13 +17,13 @@ const (
 )
 
 // solver propagates facts along the relations until nothing changes. For example, an impossible start makes every start that it
-// gates impossible. Facts only ever become true, so it terminates, and the order of evaluation decides only which cause is
+// blocks impossible. Facts only ever become true, so it terminates, and the order of evaluation decides only which cause is
 // reported. To report the same cause as Pacemaker, it takes the newest step and relation first, and follows each change at once.
 type solver struct {
 	*planner
-	before, after [][]*relation // by step: the relations that it owns, and those whose source it is
+	before, after [][]*relation // by step: the relations applied when it is evaluated; those that lead away from it
 	changed       bool          // a fact has become true in this pass
-	late          bool          // the previous pass changed nothing, so the rules of last resort apply
+	lastResort    bool          // the previous pass changed nothing, so the rules of last resort apply
 }
 
 func (p *planner) solve() {
@@ -35,44 +35,44 @@ func (p *planner) solve() {
 			v.before[r.owner] = append(v.before[r.owner], r)
 			v.after[r.source()] = append(v.after[r.source()], r)
 		}
-		if r.effects&counts != 0 {
+		if r.effects&countedBySecond != 0 {
 			p.steps[r.second].possible++
 		}
 	}
 	for i := range p.steps {
 		s := &p.steps[i]
 		if s.impossible {
-			v.markImpossible(id(i))
+			v.markImpossible(stepID(i))
 		}
 	}
 	for i := range p.relations {
-		if r := &p.relations[i]; r.effects&gates != 0 && v.waitsInVain(r) {
+		if r := &p.relations[i]; r.effects&blocksSecond != 0 && v.awaitsFailedUnmanaged(r) {
 			v.mark(r.second, impossible, r.source())
 			v.steps[r.second].awaits = v.steps[r.first].res
 		}
 	}
 	for i := range p.steps {
 		for _, r := range v.before[i] {
-			if p.steps[i].needed && r.effects&pullsBack != 0 && p.steps[r.first].pseudo {
+			if p.steps[i].needed && r.effects&forcesFirst != 0 && p.steps[r.first].pseudo {
 				v.mark(r.first, needed, r.second) // the milestone that comes before a step in its collective
 			}
 		}
 	}
-	for v.changed = true; v.changed || !v.late; {
-		v.late = !v.changed
+	for v.changed = true; v.changed || !v.lastResort; { // until even a pass with the rules of last resort changes nothing
+		v.lastResort = !v.changed
 		v.changed = false
 		for x := len(p.steps) - 1; x >= 0; x-- {
-			v.evaluate(id(x))
+			v.evaluate(stepID(x))
 		}
-		if v.late && !v.changed {
+		if v.lastResort && !v.changed {
 			v.breakCycles()
 		}
 	}
 }
 
 // evaluate applies the relations that step x owns, and continues with every step that has changed.
-func (v *solver) evaluate(x id) {
-	was := v.facts(x)
+func (v *solver) evaluate(x stepID) {
+	initial := v.facts(x)
 	for _, r := range slices.Backward(v.before[x]) {
 		first, second := v.facts(r.first), v.facts(r.second)
 		v.backward(r)
@@ -87,18 +87,18 @@ func (v *solver) evaluate(x id) {
 	}
 	s := &v.steps[x]
 	if s.possible < s.atLeast {
-		v.mark(x, impossible, none)
+		v.mark(x, impossible, noStep)
 	}
-	if s.impossible && !s.pseudo && (!was.impossible || s.node == status.NoNode) {
+	if s.impossible && !s.pseudo && (!initial.impossible || s.node == status.NoNode) {
 		v.blockColocated(x)
 	}
-	if v.facts(x) != was {
+	if v.facts(x) != initial {
 		v.propagate(x)
 	}
 }
 
 // propagate evaluates the successors of x that can still change.
-func (v *solver) propagate(x id) {
+func (v *solver) propagate(x stepID) {
 	for _, r := range slices.Backward(v.after[x]) {
 		if r.effects&forwardEffects != 0 && v.facts(r.second) != (facts{true, true}) {
 			v.evaluate(r.owner)
@@ -108,28 +108,28 @@ func (v *solver) propagate(x id) {
 
 type facts struct{ needed, impossible bool }
 
-func (v *solver) facts(x id) facts { return facts{v.steps[x].needed, v.steps[x].impossible} }
+func (v *solver) facts(x stepID) facts { return facts{v.steps[x].needed, v.steps[x].impossible} }
 
-// waitsInVain reports whether r orders the start of an inactive resource after that of a failed, unmanaged one, which will
+// awaitsFailedUnmanaged reports whether r orders the start of an inactive resource after that of a failed, unmanaged one, which will
 // never start. A blocked resource is excluded, because it has no start to wait for.
-func (p *planner) waitsInVain(r *relation) bool {
+func (p *planner) awaitsFailedUnmanaged(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
 	if first.verb != start || second.verb != start || first.res == status.NoRes || second.res == status.NoRes || second.pseudo {
 		return false
 	}
-	lost := &p.s.Resources[first.res]
-	return lost.Failed && !lost.Managed && !lost.Blocked && !p.s.Resources[second.res].IsActive()
+	firstRes := &p.s.Resources[first.res]
+	return firstRes.Failed && !firstRes.Managed && !firstRes.Blocked && !p.s.Resources[second.res].IsActive()
 }
 
-// mark makes fact f true of step n. from is the step that caused it, or none.
-func (v *solver) mark(n id, f fact, from id) {
+// mark makes fact f true of step n. from is the step that caused it, or noStep.
+func (v *solver) mark(n stepID, f fact, from stepID) {
 	s := &v.steps[n]
 	v.explain(s, f, from)
 	switch {
 	case f == needed && !s.needed:
 		s.needed, v.changed = true, true
 	case f == impossible && !s.impossible:
-		if from != none {
+		if from != noStep {
 			s.awaits = v.steps[from].awaits
 		}
 		v.markImpossible(n)
@@ -137,34 +137,34 @@ func (v *solver) mark(n id, f fact, from id) {
 }
 
 // markImpossible makes a step impossible, and lowers the count of each milestone that counts it.
-func (v *solver) markImpossible(n id) {
+func (v *solver) markImpossible(n stepID) {
 	s := &v.steps[n]
 	s.impossible, v.changed = true, true
-	v.interrupt(n, none) // a live migration cannot replace an impossible step
+	v.cancelMigration(n, noStep) // a live migration cannot replace an impossible step
 	for _, r := range v.after[n] {
-		if r.effects&counts != 0 {
+		if r.effects&countedBySecond != 0 {
 			v.steps[r.second].possible--
 		}
 	}
 }
 
 // blockColocated blocks the steps that are colocated with the impossible start or promotion n, or with a collective that n makes
-// impossible. Clone instances are blocked in a late pass instead, so that an equivalent order is reported as their cause.
-func (v *solver) blockColocated(n id) {
+// impossible. Clone instances are blocked in a last-resort pass instead, so that an equivalent order is reported as their cause.
+func (v *solver) blockColocated(n stepID) {
 	if s := &v.steps[n]; s.verb.up() {
 		v.blockColocatedWith(n, v.reportedName(s))
 	}
 }
 
 // blockColocatedWith is the recursive part of blockColocated. name is the resource to report as the cause.
-func (v *solver) blockColocatedWith(n id, name string) {
+func (v *solver) blockColocatedWith(n stepID, name string) {
 	for _, r := range v.after[n] {
 		second := &v.steps[r.second]
 		switch {
-		case r.effects&gatesColocated != 0 && !second.impossible && (v.cloneOf(second.res) == nil || v.s.Bundled(second.res)):
+		case r.effects&blocksColocated != 0 && !second.impossible && (v.cloneOf(second.res) == nil || v.s.Bundled(second.res)):
 			v.blockByColocation(r.second, name)
 			v.blockColocated(r.second)
-		case r.effects&(counts|pullsAlways) != 0 && second.pseudo && second.possible < second.atLeast && !v.steps[n].pseudo:
+		case r.effects&(countedBySecond|forcesSecondAlways) != 0 && second.pseudo && second.possible < second.atLeast && !v.steps[n].pseudo:
 			v.blockColocatedWith(r.second, name)
 		}
 	}
@@ -179,103 +179,104 @@ func (v *solver) reportedName(s *step) string {
 	return r.ID
 }
 
-// forward carries what is known of the first step to the second.
+// forward applies the effects of r that make its second step needed or impossible.
 func (v *solver) forward(r *relation) {
 	first := &v.steps[r.first]
-	if first.needed && (r.effects&pullsAlways != 0 || r.effects&pulls != 0 && !v.live(first)) && !v.skipPromotion(&v.steps[r.second]) {
+	forces := r.effects&forcesSecondAlways != 0 || r.effects&forcesSecond != 0 && !v.migratesLive(first)
+	if first.needed && forces && !v.skipPromotion(&v.steps[r.second]) {
 		v.mark(r.second, needed, r.source())
 	}
 	if !first.impossible {
 		return
 	}
-	if second := &v.steps[r.second]; r.effects&counts != 0 && second.possible < second.atLeast {
+	if second := &v.steps[r.second]; r.effects&countedBySecond != 0 && second.possible < second.atLeast {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&gatesColocated != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order blocks only the milestone
+	if r.effects&blocksColocated != 0 && v.lastResort && first.possible < max(first.atLeast, 1) { // a one-way order blocks only the milestone
 		v.blockByColocation(r.second, v.reportedName(first))
 	}
-	if r.effects&gates != 0 {
+	if r.effects&blocksSecond != 0 {
 		if first.needed {
-			v.interrupt(r.second, r.source())
+			v.cancelMigration(r.second, r.source())
 		}
 		v.mark(r.second, impossible, r.source())
 		if !first.pseudo {
 			v.blockColocated(r.second)
 		}
 	}
-	if r.effects&gatesIfStuck != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
+	if r.effects&blocksIfStuck != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if second := &v.steps[r.second]; r.effects&gatesIfNeeded != 0 && first.needed && second.needed && !v.willBeFenced(second.node) {
+	if second := &v.steps[r.second]; r.effects&blocksIfNeeded != 0 && first.needed && second.needed && !v.willBeFenced(second.node) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&gatesWeakly != 0 && (first.needed || first.verb != demoted) { // a clone that is left alone has nothing to demote
-		v.weakGate(r)
+	if r.effects&blocksUnlessReached != 0 && (first.needed || first.verb != demoted) { // a clone that is left alone has nothing to demote
+		v.blockUnlessReached(r)
 	}
 }
 
 // skipPromotion reports whether s is a promotion that must not become needed: its resource is unmanaged or cannot start.
-// That is known only in a late pass, so all promotions are skipped until then.
+// That is known only in a last-resort pass, so all promotions are skipped until then.
 func (v *solver) skipPromotion(s *step) bool {
 	if s.verb != promote || s.pseudo {
 		return false
 	}
 	up := v.find(s.res, start, s.node)
-	return !v.late || !v.s.Resources[s.res].Managed || up != none && v.steps[up].impossible
+	return !v.lastResort || !v.s.Resources[s.res].Managed || up != noStep && v.steps[up].impossible
 }
 
-// backward carries what is known of the second to the first.
+// backward applies the effects of r that make its first step needed, or cancel that step's live migration.
 func (v *solver) backward(r *relation) {
 	second := &v.steps[r.second]
-	if r.effects&pullsBack != 0 && second.needed {
+	if r.effects&forcesFirst != 0 && second.needed {
 		v.mark(r.first, needed, r.second)
 	}
-	if r.effects&pullsBackIfImpossible != 0 && second.impossible {
+	if r.effects&forcesFirstIfImpossible != 0 && second.impossible {
 		v.mark(r.first, needed, r.second)
 	}
-	if r.effects&cancelsMigration != 0 && second.needed && !v.live(second) {
+	if r.effects&cancelsMigration != 0 && second.needed && !v.migratesLive(second) {
 		blame := r.blame
-		if blame == none {
+		if blame == noStep {
 			blame = r.second
 		}
-		v.interrupt(r.first, blame)
+		v.cancelMigration(r.first, blame)
 	}
 }
 
 // blockByColocation makes x impossible, with the colocated resource that cannot start as the reason.
-func (v *solver) blockByColocation(x id, with string) {
-	if s := &v.steps[x]; s.cause.text == "" && !s.impossible && s.cause.from == none {
+func (v *solver) blockByColocation(x stepID, with string) {
+	if s := &v.steps[x]; s.cause.text == "" && !s.impossible && s.cause.from == noStep {
 		s.cause.text = togetherWith + with
 		s.cause.with = with
 	}
-	v.mark(x, impossible, none)
+	v.mark(x, impossible, noStep)
 }
 
-// stuck reports whether a stop that cannot be done keeps a second step, which is needed, from happening. Within a resource or a group it
-// always does. Across an order it does only if the resource is blocked, or may still run on a lost node.
+// stuck reports whether first, an impossible stop, blocks second. Within one resource or group it always does. Across an order
+// constraint it does only if the first resource is blocked, or may still run on a lost node.
 func (v *solver) stuck(first, second *step) bool {
 	r := &v.s.Resources[first.res]
 	return first.res == second.res || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent || r.Blocked || v.unproven(first.node)
 }
 
-// anyBlocked reports whether a part of a collective may not be touched.
+// anyBlocked reports whether r or any of its descendants is blocked after a failure.
 func (p *planner) anyBlocked(r *status.Resource) bool {
 	return r.Blocked || slices.ContainsFunc(r.Children, func(c status.ResID) bool { return p.anyBlocked(&p.s.Resources[c]) })
 }
 
-// live reports whether a live migration replaces the step.
-func (p *planner) live(s *step) bool {
-	return s.res != status.NoRes && (s.verb == start || s.verb == stop) && p.moves[s.res].live && !p.moves[s.res].broken
+// migratesLive reports whether a live migration replaces the step.
+func (p *planner) migratesLive(s *step) bool {
+	return s.res != status.NoRes && (s.verb == start || s.verb == stop) && p.moves[s.res].live && !p.moves[s.res].cancelled
 }
 
-// weakGate applies a one-way order whose first step is impossible. It blocks the second, unless its goal is already reached.
-func (v *solver) weakGate(r *relation) {
+// blockUnlessReached applies a one-way order whose first step is impossible. It blocks the second, unless its goal is already reached.
+func (v *solver) blockUnlessReached(r *relation) {
 	s := &v.steps[r.second]
-	there := v.s.Resources[s.res].Active
+	activeOn := v.s.Resources[s.res].Active
 	if v.s.Resources[s.res].Kind != model.Primitive {
-		there = nil // a collective never counts as already started
+		activeOn = nil // a collective never counts as already started
 	}
-	reached := s.verb == stop && len(there) == 0 || s.verb == start && len(there) == 1 || s.verb == promote || s.verb == demote
+	reached := s.verb == stop && len(activeOn) == 0 || s.verb == start && len(activeOn) == 1 || s.verb == promote || s.verb == demote
 	if !reached {
 		v.mark(r.second, needed, r.source())
 	}
@@ -287,9 +288,9 @@ func (v *solver) weakGate(r *relation) {
 var causes = [...]string{needed: "required ", impossible: "unrunnable ", interrupted: "unmigrateable "}
 
 // explain records why f becomes true of s. The first reason from another resource wins; the resource's own steps give no text.
-func (v *solver) explain(s *step, f fact, from id) {
-	isNew := f == needed && !s.needed || f == impossible && (!s.impossible || s.cause.from != none)
-	if from == none || s.cause.text != "" || !isNew {
+func (v *solver) explain(s *step, f fact, from stepID) {
+	isNew := f == needed && !s.needed || f == impossible && (!s.impossible || s.cause.from != noStep)
+	if from == noStep || s.cause.text != "" || !isNew {
 		return
 	}
 	s.cause.from = from
@@ -303,7 +304,7 @@ func (p *planner) sameFamily(a, b status.ResID) bool {
 	return a != status.NoRes && b != status.NoRes && (a == b || p.s.Resources[a].Parent == b || p.s.Resources[b].Parent == a)
 }
 
-func (p *planner) because(f fact, from id) string {
+func (p *planner) because(f fact, from stepID) string {
 	first := &p.steps[from]
 	if first.res == status.NoRes {
 		return causes[f] + first.task

@@ -9,10 +9,10 @@ import (
 
 // This file defines steps, the candidate actions from which a plan is made, and the ways to look them up.
 
-// id is an index into planner.steps, which are in order of creation. The constant none means no step.
-type id int32
+// stepID is an index into planner.steps, which are in order of creation.
+type stepID int32
 
-const none id = -1
+const noStep stepID = -1
 
 // verb is what a step does.
 type verb uint8
@@ -22,7 +22,7 @@ const (
 	stop
 	promote
 	demote
-	running // the four milestones that end what a collective does
+	running // this and the next three are milestones: all parts of a group, clone or bundle have started, stopped, …
 	stopped
 	promoted
 	demoted
@@ -39,7 +39,7 @@ const (
 	fence
 	unfence
 	shutdown
-	milestone // any other
+	milestone // any other pseudo-action, such as load_stopped
 )
 
 var tasks = [...]string{start: "start", stop: "stop", promote: "promote", demote: "demote",
@@ -54,6 +54,10 @@ func (v verb) end() verb { return v + running }
 // opposite swaps start with stop, and promote with demote.
 func (v verb) opposite() verb { return v ^ 1 }
 
+// closing reports whether v is running, stopped, promoted or demoted.
+func (v verb) closing() bool { return v >= running && v <= demoted }
+
+// up reports whether v is start or promote.
 func (v verb) up() bool { return v == start || v == promote }
 
 func (v verb) down() bool { return v == stop || v == demote || v == stopped || v == demoted }
@@ -71,39 +75,38 @@ type step struct {
 	impossible bool
 
 	underway          bool         // it is repeated although nothing needs it, because its result is unknown
-	pseudo            bool         // runs nothing: only others wait for it
+	pseudo            bool         // a pseudo-action (milestone): it runs nothing, and exists only so that others can wait for it
 	atLeast, possible int32        // for a milestone: how many counted steps must be possible, and how many are
-	notice            notice       // the notification that the step belongs to, if any
+	notification      notification // the notification that the step belongs to, if any
 	awaits            status.ResID // the failed, unmanaged resource that blocks the step, or NoRes
 	cause             cause        // why it first became needed or impossible
 }
 
 // down reports whether the step belongs to a stop or demotion, or notifies of one.
 func (s *step) down() bool {
-	return s.verb.down() || s.notice.operation == tasks[stop] || s.notice.operation == tasks[demote]
+	return s.verb.down() || s.notification.operation == tasks[stop] || s.notification.operation == tasks[demote]
 }
 
-// notice identifies a notification. when is "pre", "post", "confirmed-pre" or "confirmed-post". operation is the task,
+// notification identifies a notification. when is "pre", "post", "confirmed-pre" or "confirmed-post". operation is the task,
 // such as "start", and key its name in the action's key, such as "running" after a start.
-type notice struct{ when, operation, key string }
+type notification struct{ when, operation, key string }
 
-// cause is why a step is needed or impossible: a fact about the resource itself, or the relation that carried one over.
+// cause is why a step is needed or impossible. from is the step that caused it, or noStep if the resource's own state did.
 type cause struct {
 	text string
-	from id
+	from stepID
 	with string // the primary of the colocation that makes the step impossible
 }
 
-// new adds a step.
-func (p *planner) new(s step) id {
-	n := id(len(p.steps))
+func (p *planner) addStep(s step) stepID {
+	n := stepID(len(p.steps))
 	if s.task == "" {
 		s.task = tasks[s.verb]
 	}
 	if s.key == "" {
 		s.key = transition.OpKey(p.s.Resources[s.res].ID, s.task, time.Duration(s.interval)*time.Millisecond)
 	}
-	s.cause.from, s.awaits = none, status.NoRes
+	s.cause.from, s.awaits = noStep, status.NoRes
 	p.steps = append(p.steps, s)
 	if s.res != status.NoRes {
 		p.stepsOf[s.res] = append(p.stepsOf[s.res], n)
@@ -111,39 +114,39 @@ func (p *planner) new(s step) id {
 	return n
 }
 
-// find returns a resource's step on a node (NoNode: on any), none without one.
-func (p *planner) find(r status.ResID, v verb, n status.NodeID) id {
+// find returns the step of r with verb v on node n, or noStep. NoNode matches any node.
+func (p *planner) find(r status.ResID, v verb, n status.NodeID) stepID {
 	for _, x := range p.stepsOf[r] {
 		if s := &p.steps[x]; s.verb == v && (n == status.NoNode || s.node == n) {
 			return x
 		}
 	}
-	return none
+	return noStep
 }
 
-// at returns a resource's step wherever it may be, none without one.
-func (p *planner) at(r status.ResID, v verb) id { return p.find(r, v, status.NoNode) }
+// findAny returns the first step of r with verb v on any node, or noStep.
+func (p *planner) findAny(r status.ResID, v verb) stepID { return p.find(r, v, status.NoNode) }
 
-// keyed returns a resource's step with a key on a node, none without one.
-func (p *planner) keyed(r status.ResID, key string, n status.NodeID) id {
+// findByKey returns the step of r with the given key on node n, or noStep.
+func (p *planner) findByKey(r status.ResID, key string, n status.NodeID) stepID {
 	for _, x := range p.stepsOf[r] {
 		if s := &p.steps[x]; s.key == key && s.node == n {
 			return x
 		}
 	}
-	return none
+	return noStep
 }
 
 // ensure returns a resource's step on a node, and creates it if necessary.
-func (p *planner) ensure(r status.ResID, v verb, n status.NodeID) id {
-	if x := p.find(r, v, n); x != none {
+func (p *planner) ensure(r status.ResID, v verb, n status.NodeID) stepID {
+	if x := p.find(r, v, n); x != noStep {
 		return x
 	}
-	return p.new(step{verb: v, res: r, node: n})
+	return p.addStep(step{verb: v, res: r, node: n})
 }
 
-// all returns a resource's steps of a verb on every node. A collective has one: the milestone at which it begins.
-func (p *planner) all(r status.ResID, v verb) (out []id) {
+// findAll returns a resource's steps of a verb on every node. A collective has one: the milestone at which it begins.
+func (p *planner) findAll(r status.ResID, v verb) (out []stepID) {
 	if r == status.NoRes {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 // summary returns the transition summary: one line for each fencing, and for each resource that changes.
 func (p *planner) summary() (out []Change) {
 	for _, x := range slices.Backward(slices.Sorted(slices.Values(p.fences))) {
-		if x == none || !p.steps[x].needed {
+		if x == noStep || !p.steps[x].needed {
 			continue
 		}
 		s := &p.steps[x]
@@ -24,7 +24,7 @@ func (p *planner) summary() (out []Change) {
 			Reason: s.cause.text, Blocked: s.impossible, To: node.Name, FenceAction: p.fenceAction(s.node)})
 	}
 	for _, n := range slices.Backward(p.s.NodesByName) {
-		if x := p.unfences[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {
+		if x := p.unfences[n]; x != noStep && p.steps[x].needed && p.steps[x].cause.text != "" {
 			out = append(out, Change{Verb: "Fence (on)", Subject: p.s.Nodes[n].Name, Resource: status.NoRes, Reason: p.steps[x].cause.text,
 				To: p.s.Nodes[n].Name, FenceAction: "on"})
 		}
@@ -61,26 +61,26 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		return out
 	}
 	place, role := p.node[r.Index], p.in.Role[r.Index]
-	from, live := p.s.CurrentNode(r.Index), p.moves[r.Index].live && !p.moves[r.Index].broken
+	from, live := p.s.CurrentNode(r.Index), p.moves[r.Index].live && !p.moves[r.Index].cancelled
 	if !p.moves[r.Index].live && r.PartialSource != status.NoNode {
-		from = p.s.Foremost(r.Index) // the migration has broken off
+		from = p.s.Foremost(r.Index) // an unfinished migration is not resumed, so its source has no precedence
 	}
-	at := func(v verb, n status.NodeID) *step {
-		if x := p.find(r.Index, v, n); x != none {
+	stepOn := func(v verb, n status.NodeID) *step {
+		if x := p.find(r.Index, v, n); x != noStep {
 			return &p.steps[x]
 		}
 		return &missingStep
 	}
-	startStep, promoteStep := at(start, status.NoNode), at(promote, status.NoNode)
+	startStep, promoteStep := stepOn(start, status.NoNode), stepOn(promote, status.NoNode)
 	add := func(verb, detail string, s *step, why cause) {
 		out = append(out, Change{Verb: verb, Subject: r.ID, Resource: r.Index, Detail: detail, Reason: why.text, Blocked: s.impossible,
 			From: p.s.NameOf(from), To: p.s.NameOf(place), Unplaced: why.text == noNode, With: why.with})
 	}
-	oldRole, newRole := p.label(r, r.Role), p.label(r, role)
+	oldRole, newRole := p.roleLabel(r, r.Role), p.roleLabel(r, role)
 	if r.Promotable && r.Parent != status.NoRes && p.onlyStarted(r) {
 		oldRole = r.Role.String()
 	}
-	if from == status.NoNode {
+	if from == status.NoNode { // the resource is not running now
 		switch {
 		case place == status.NoNode:
 		case role == status.RolePromoted:
@@ -95,16 +95,16 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		}
 		return out
 	}
-	if place == status.NoNode || startStep.impossible && startStep.needed {
+	if place == status.NoNode || startStep.impossible && startStep.needed { // it stops, and does not start again
 		if place == status.NoNode {
 			oldRole = strings.TrimPrefix(oldRole, status.RoleStarted.String())
 		}
 		nodes := r.Active
-		if place != status.NoNode && at(stop, from).needed {
+		if place != status.NoNode && stepOn(stop, from).needed {
 			nodes = []status.NodeID{from} // the format has one line for a resource that has a place and cannot start there
 		}
 		for _, n := range nodes {
-			if stopStep := at(stop, n); stopStep.needed {
+			if stopStep := stepOn(stop, n); stopStep.needed {
 				add("Stop", spaced(oldRole, p.s.Nodes[n].Name), stopStep, p.whyStopped(stopStep, startStep, place != status.NoNode))
 				out[len(out)-1].From = p.s.Nodes[n].Name
 				out[len(out)-1].To = ""
@@ -112,7 +112,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		}
 		return out
 	}
-	stopStep := at(stop, from)
+	stopStep := stepOn(stop, from) // from here on, the resource runs both before and after the transition
 	source, target := p.s.Nodes[from].Name, p.s.Nodes[place].Name
 	detail := target
 	switch {
@@ -122,10 +122,10 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		detail = source + " -> " + spaced(target, newRole)
 	case oldRole != newRole:
 		detail = oldRole + " -> " + newRole + " " + target
-	case stopStep.needed || promoteStep.needed || at(reload, place).needed:
+	case stopStep.needed || promoteStep.needed || stepOn(reload, place).needed:
 		detail = spaced(newRole, target)
 	}
-	demoteStep := at(demote, from)
+	demoteStep := stepOn(demote, from)
 	switch {
 	case from != place && live:
 		add("Migrate", detail, startStep, startStep.cause)
@@ -135,8 +135,8 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		add("Move", detail, startStep, stopStep.cause)
 	case stopStep.needed:
 		add("Restart", detail, startStep, startStep.cause)
-	case at(reload, place).needed:
-		add("Reload", detail, at(reload, place), cause{})
+	case stepOn(reload, place).needed:
+		add("Reload", detail, stepOn(reload, place), cause{})
 	case demoteStep.needed && promoteStep.needed && role == status.RolePromoted:
 		add("Re-promote", detail, promoteStep, promoteStep.cause)
 	case promoteStep.needed && role == status.RolePromoted && r.Role != status.RolePromoted:
@@ -151,8 +151,8 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	return out
 }
 
-// containerDown reports whether a resource's container, or the machine of the guest that it is placed on, has failed or cannot start. A
-// start in it is listed as blocked like any other, as in Pacemaker.
+// containerDown reports whether the container of r, or that of the guest node place, has failed or cannot start. As in Pacemaker,
+// the summary then lists the start as blocked, without naming a resource in Change.Awaits.
 func (p *planner) containerDown(r *status.Resource, place status.NodeID) bool {
 	c := r.Container
 	if node := &p.s.Nodes[place]; node.Kind == status.Guest {
@@ -161,8 +161,8 @@ func (p *planner) containerDown(r *status.Resource, place status.NodeID) bool {
 	if c == status.NoRes {
 		return false
 	}
-	up := p.at(c, start)
-	return p.s.Resources[c].Failed || up != none && p.steps[up].impossible
+	startStep := p.findAny(c, start)
+	return p.s.Resources[c].Failed || startStep != noStep && p.steps[startStep].impossible
 }
 
 // onlyStarted reports whether the summary shows a group member as Started rather than Unpromoted. It does so if another
@@ -178,19 +178,19 @@ func (p *planner) onlyStarted(r *status.Resource) bool {
 
 // whyStopped returns why a resource stops for good: the cause of its stop, or else that of its start. If the resource has
 // a node, a reason of its own that prevents the start, such as "no quorum", takes precedence.
-func (p *planner) whyStopped(down, up *step, placed bool) cause {
-	ownFact := placed && up.cause.from == none && !p.unproven(down.node) && up.cause.text != ""
-	if ownFact || down.cause.text == "" {
-		return up.cause
+func (p *planner) whyStopped(stopStep, startStep *step, placed bool) cause {
+	ownReason := placed && startStep.cause.from == noStep && !p.unproven(stopStep.node) && startStep.cause.text != ""
+	if ownReason || stopStep.cause.text == "" {
+		return startStep.cause
 	}
-	return down.cause
+	return stopStep.cause
 }
 
-// missingStep stands for one that does not exist.
+// missingStep is used in place of a step that does not exist. It is neither needed nor impossible.
 var missingStep = step{node: status.NoNode, awaits: status.NoRes}
 
-// label returns the role as the summary prints it: "" for a resource that is not promotable.
-func (p *planner) label(r *status.Resource, role status.Role) string {
+// roleLabel returns the role as the summary prints it: "" for a resource that is not promotable.
+func (p *planner) roleLabel(r *status.Resource, role status.Role) string {
 	switch {
 	case p.hasStaleRole(r):
 		return role.String()

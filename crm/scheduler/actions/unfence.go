@@ -22,8 +22,8 @@ func (p *planner) unfencing() {
 }
 
 func (p *planner) ensureUnfence(n status.NodeID) {
-	if node := &p.s.Nodes[n]; p.s.Unfencing && p.unfences[n] == none {
-		p.unfences[n] = p.new(step{verb: unfence, res: status.NoRes, node: n, key: "stonith-" + node.Name + "-on"})
+	if node := &p.s.Nodes[n]; p.s.Unfencing && p.unfences[n] == noStep {
+		p.unfences[n] = p.addStep(step{verb: unfence, res: status.NoRes, node: n, key: "stonith-" + node.Name + "-on"})
 	}
 }
 
@@ -31,45 +31,46 @@ func (p *planner) ensureUnfence(n status.NodeID) {
 func (p *planner) unfenceAgain(r *status.Resource, n status.NodeID, reason string) {
 	if p.s.Unfencing && r.FenceDevice && r.Meta["provides"] == "unfencing" {
 		p.ensureUnfence(n)
-		p.need(p.unfences[n], reason)
+		p.markNeeded(p.unfences[n], reason)
 	}
 }
 
-// afterUnfencing orders the probes and starts of r after the unfencing of their nodes.
-func (p *planner) afterUnfencing(r *status.Resource) {
+// orderAfterUnfencing orders the probes and starts of r after the unfencing of their nodes.
+func (p *planner) orderAfterUnfencing(r *status.Resource) {
 	if !r.FenceDevice && !r.NeedsUnfencing {
 		return
 	}
 	for _, x := range p.stepsOf[r.Index] {
 		s := &p.steps[x]
-		if s.node == status.NoNode || p.unfences[s.node] == none || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
+		if s.node == status.NoNode || p.unfences[s.node] == noStep || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
 			continue
 		}
-		on := p.unfences[s.node]
-		if since := p.s.Nodes[s.node].Attributes[transition.AttrUnfenced]; since == "" || since == "0" {
-			o := &p.steps[on]
-			o.needed, o.cause.text = o.needed || s.needed, cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)
+		unfenceStep := p.unfences[s.node]
+		if since := p.s.Nodes[s.node].Attributes[transition.AttrUnfenced]; since == "" || since == "0" { // the node has never been unfenced
+			o := &p.steps[unfenceStep]
+			o.needed = o.needed || s.needed
+			o.cause.text = cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)
 		}
-		p.steps[on].needed = p.steps[on].needed || p.outdated(&p.s.Nodes[s.node])
-		e := waits
-		if s.verb == start && r.ActiveOn(s.node) {
-			e |= pulls
+		p.steps[unfenceStep].needed = p.steps[unfenceStep].needed || p.unfencingOutdated(&p.s.Nodes[s.node])
+		e := secondWaits
+		if s.verb == start && r.ActiveOn(s.node) { // unfencing the node again restarts r there
+			e |= forcesSecond
 			if r.NeedsUnfencing {
-				p.relate(p.find(r.Index, stop, s.node), on, waits)
+				p.relate(p.find(r.Index, stop, s.node), unfenceStep, secondWaits)
 			}
 		}
-		p.relate(on, x, e)
+		p.relate(unfenceStep, x, e)
 	}
 }
 
-// outdated reports whether a node was unfenced before a device was added or changed. In a sanitized CIB, secrets do not count.
-func (p *planner) outdated(node *status.Node) bool {
+// unfencingOutdated reports whether a node was unfenced before a device was added or changed. In a sanitized CIB, secrets do not count.
+func (p *planner) unfencingOutdated(node *status.Node) bool {
 	if node.Attributes[transition.AttrDigestsAll] == "" {
 		return false
 	}
 	covers := func(attribute, digests string) bool {
-		then := strings.Split(node.Attributes[attribute], ",")
-		return !slices.ContainsFunc(strings.Split(digests, ","), func(d string) bool { return d != "" && !slices.Contains(then, d) })
+		recorded := strings.Split(node.Attributes[attribute], ",")
+		return !slices.ContainsFunc(strings.Split(digests, ","), func(d string) bool { return d != "" && !slices.Contains(recorded, d) })
 	}
 	all, secure := p.digests()
 	return !covers(transition.AttrDigestsAll, all) && !(p.in.Sanitized && covers(transition.AttrDigestsSecure, secure))
@@ -87,11 +88,11 @@ func (p *planner) digests() (all, secure string) {
 	for _, r := range devices {
 		params := p.ev.Params(r.Index, status.NoNode)
 		all += r.ID + ":" + r.Config.Type + ":" + status.DigestOf(params) + ","
-		open := maps.Clone(params) // without secrets, and what the agent itself never sees: reports may show it
-		maps.DeleteFunc(open, func(name, _ string) bool {
+		public := maps.Clone(params) // reports may show this digest, so it omits secrets; it also omits the fencer's pcmk_ options
+		maps.DeleteFunc(public, func(name, _ string) bool {
 			return name == "passwd" || name == "password" || strings.HasPrefix(name, "pcmk_")
 		})
-		secure += r.ID + ":" + r.Config.Type + ":" + status.DigestOf(open) + ","
+		secure += r.ID + ":" + r.Config.Type + ":" + status.DigestOf(public) + ","
 	}
 	return all, secure
 }

@@ -15,14 +15,14 @@ func (p *planner) write() *Result {
 	plan := &Plan{Actions: make([]Action, len(p.steps))}
 	for i := range p.s.Resources {
 		if r := &p.s.Resources[i]; r.Kind == model.Bundle && p.forcesBundleStart(r) {
-			s := &p.steps[p.at(r.Index, start)]
+			s := &p.steps[p.findAny(r.Index, start)]
 			s.underway, s.impossible = true, false
 		}
 	}
 	p.reachMilestones()
 	for i := range p.steps {
 		s := &p.steps[i]
-		s.pseudo = s.pseudo || s.verb == start && p.live(s)
+		s.pseudo = s.pseudo || s.verb == start && p.migratesLive(s) // a live migration replaces the start
 		plan.Actions[i] = Action{ID: transition.ActionID(i + 1), Key: s.key, Task: s.task, IntervalMillis: s.interval, Resource: s.res, Node: s.node,
 			Optional: !s.needed, Runnable: !s.impossible, Pseudo: s.pseudo, InGraph: (s.needed || s.underway) && !s.impossible,
 			Reason: s.cause.text, Cause: transition.ActionID(s.cause.from + 1)}
@@ -31,8 +31,9 @@ func (p *planner) write() *Result {
 	edges := make([][]edge, len(p.steps))
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
-		if r.effects&waits == 0 || !p.drawn(r.first) || !p.drawn(r.second) || second.impossible && slices.Contains(p.loadStopped, r.first) ||
-			second.impossible && second.verb == recurring && first.notice.when != "" && first.notice.operation != "demote" {
+		monitorAfterNotify := second.verb == recurring && first.notification.when != "" && first.notification.operation != "demote"
+		hidden := second.impossible && (monitorAfterNotify || slices.Contains(p.loadStopped, r.first)) // not worth drawing
+		if r.effects&secondWaits == 0 || !p.drawn(r.first) || !p.drawn(r.second) || hidden {
 			continue
 		}
 		solid := p.enforced(&r)
@@ -59,7 +60,7 @@ func (p *planner) write() *Result {
 // drawing returns the nodes and edges for the plan's DOT output.
 func (p *planner) drawing(plan *Plan, edges [][]edge) (drawing transition.Drawing) {
 	for i, a := range plan.Actions {
-		if p.drawn(id(i)) {
+		if p.drawn(stepID(i)) {
 			drawing.Actions = append(drawing.Actions, transition.DrawnAction{Name: p.drawnName(&p.steps[i]), Executed: a.InGraph, Pseudo: a.Pseudo})
 		}
 	}
@@ -72,13 +73,13 @@ func (p *planner) drawing(plan *Plan, edges [][]edge) (drawing transition.Drawin
 	return drawing
 }
 
-// drawn reports whether the picture shows a step: what is wanted, but not what an unmanaged resource cannot do.
-func (p *planner) drawn(x id) bool {
+// drawn reports whether the DOT graph shows a step. It shows all needed steps, except impossible ones of unmanaged resources.
+func (p *planner) drawn(x stepID) bool {
 	s := &p.steps[x]
 	return (s.needed || s.underway) && (!s.impossible || s.res == status.NoRes || p.s.Resources[s.res].Managed)
 }
 
-// drawnName returns what the picture calls a step.
+// drawnName returns the label of a step in the DOT graph.
 func (p *planner) drawnName(s *step) string {
 	key, node := s.key, p.s.NameOf(s.node)
 	switch {
@@ -99,7 +100,7 @@ func (p *planner) drawnName(s *step) string {
 	case s.verb == cancel:
 		key = "Cancel " + key
 	case s.verb == notify && r.HistoryID != "":
-		key = r.HistoryName() + "_" + s.notice.when + "_notify_" + s.notice.key + "_0"
+		key = r.HistoryName() + "_" + s.notification.when + "_notify_" + s.notification.key + "_0"
 	}
 	if node == "" && !s.pseudo {
 		node = "<none>"
@@ -107,8 +108,8 @@ func (p *planner) drawnName(s *step) string {
 	return transition.DrawnName(key, node)
 }
 
-// edge is a wait for a step; solid if both will happen.
+// edge is an arrow in the DOT graph, from a step that is waited for. It is solid if the wait is enforced.
 type edge struct {
-	from  id
+	from  stepID
 	solid bool
 }

@@ -21,22 +21,22 @@ func (p *run) baseScores() {
 	p.health()
 	p.tickets()
 	p.stickiness()
-	p.failures()
+	p.banFailed()
 	p.shutdownLocks()
 	p.remotes()
 }
 
-// firstScores creates the tables. In a symmetric cluster, a resource starts with a score on every node that existed when
-// the resource was read. A bundle's guest nodes are left to that bundle.
+// firstScores creates each resource's table of node scores. In a symmetric cluster, a resource starts with a score on every node
+// that existed when the resource was read. A bundle's guest nodes are left to that bundle.
 func (p *run) firstScores() {
 	for i := range p.s.Resources {
 		r, t := &p.s.Resources[i], make(table, len(p.s.Nodes))
 		p.tables[i] = t
 		for n := range t {
 			node := &p.s.Nodes[n]
-			known := n < r.NodesThen && node.Kind != status.Ping && !(node.BundleOnly && r.Index >= node.BundleOnlyFrom)
+			eligible := n < r.NodesThen && node.Kind != status.Ping && !(node.BundleOnly && r.Index >= node.BundleOnlyFrom)
 			t[n] = absent
-			if known && (p.s.Options.Symmetric || r.Internal) {
+			if eligible && (p.s.Options.Symmetric || r.Internal) {
 				t[n] = node.ConfigScore
 			}
 		}
@@ -63,23 +63,23 @@ func (p *run) confineBundled() {
 // ownContainer is the score of a bundle's service on its container's guest node, until the container is placed.
 const ownContainer = 500
 
-// addInherited adds points on node n to a resource and its choosers. If n is absent from a table, it starts at entry.
-func (p *run) addInherited(r status.ResID, n status.NodeID, points, entry int32, source Reason) {
+// addInherited adds points on node n to a resource and its descendants. If n is absent from a table, its score starts at initial.
+func (p *run) addInherited(r status.ResID, n status.NodeID, points, initial int32, source Reason) {
 	t := p.tables[r]
 	if t[n] == absent {
-		t[n] = entry
+		t[n] = initial
 	}
 	p.add(r, n, points, source)
-	for i, c := range p.choosers(r) {
+	for i, c := range p.scoreHeirs(r) {
 		if i > 0 && isColocatedGroup(&p.s.Resources[r]) {
 			points = 0 // the other members of a group follow the first
 		}
-		p.addInherited(c, n, points, entry, source)
+		p.addInherited(c, n, points, initial, source)
 	}
 }
 
-// choosers returns the children that inherit the node scores of r. For a bundle, those are the containers and addresses.
-func (p *run) choosers(r status.ResID) []status.ResID {
+// scoreHeirs returns the children that inherit the node scores of r. For a bundle, those are the containers and addresses.
+func (p *run) scoreHeirs(r status.ResID) []status.ResID {
 	rsc := &p.s.Resources[r]
 	if rsc.Kind != model.Bundle {
 		return rsc.Children
@@ -89,16 +89,16 @@ func (p *run) choosers(r status.ResID) []status.ResID {
 	})
 }
 
-// history adds the scores and bans that result from single past operations. Fail counts are handled by failures.
+// history adds the scores and bans that result from single past operations. Fail counts are handled by banFailed.
 func (p *run) history() {
 	for _, w := range p.s.Wants {
 		for n := range p.s.Nodes {
-			here := w.Node == status.NodeID(n) || w.Node == status.NoNode && (p.tables[w.Res][n] != absent || !p.s.Options.Symmetric)
+			applies := w.Node == status.NodeID(n) || w.Node == status.NoNode && (p.tables[w.Res][n] != absent || !p.s.Options.Symmetric)
 			switch n := status.NodeID(n); {
 			case w.Kind == status.WantBanAll: // a clone's own table is enough to keep its instances away
 				p.tables[w.Res][n] = banned
 				p.note(w.Res, n, banned, byHistory(w))
-			case w.Kind != status.WantScore || !here:
+			case w.Kind != status.WantScore || !applies:
 			case w.Score == banned:
 				p.banAll(w.Res, n, byHistory(w))
 			default:
@@ -109,7 +109,7 @@ func (p *run) history() {
 }
 
 // stickiness adds resource-stickiness to the score of the node on which a resource runs. The members of a group add theirs
-// up through their bonds. A clone instance has 1 by default (clone in status/build.go). Stickiness also counts when one
+// up through colocation. A clone instance has 1 by default (clone in status/build.go). Stickiness also counts when one
 // resource should make room for another ([propagation.weightedScores]).
 func (p *run) stickiness() {
 	for i := range p.s.Resources {
@@ -150,8 +150,8 @@ func (p *run) health() {
 			if !strings.HasPrefix(name, "#health") {
 				continue
 			}
-			points, known := colours[strings.ToLower(attributes[name])]
-			if !known {
+			points, isColour := colours[strings.ToLower(attributes[name])]
+			if !isColour {
 				points = int32(score.ParseOr(attributes[name], 0))
 			}
 			total = sum(total, points)
@@ -164,8 +164,8 @@ func (p *run) health() {
 	}
 }
 
-// failures ban a resource from where it has failed too often; an anonymous clone as a whole, since its instances are alike.
-func (p *run) failures() {
+// banFailed bans a resource from each node on which it has failed too often. For an anonymous clone, it bans all instances.
+func (p *run) banFailed() {
 	for n := range p.s.Nodes {
 		n := status.NodeID(n)
 		if !p.ev.Failed(n) {
@@ -173,14 +173,14 @@ func (p *run) failures() {
 		}
 		for i := range p.s.Resources {
 			if r := status.ResID(i); p.failedTooOften(r, n) {
-				p.banAll(p.s.Whole(r), n, p.failure(r, n))
+				p.banAll(p.s.Whole(r), n, p.failureReason(r, n))
 			}
 		}
 	}
 }
 
-// failure says why failures ban a primitive from a node. One failed start or stop can do that, whatever the migration-threshold is.
-func (p *run) failure(r status.ResID, n status.NodeID) Reason {
+// failureReason returns the reason for such a ban. A single failed start or stop can be enough, whatever the migration-threshold is.
+func (p *run) failureReason(r status.ResID, n status.NodeID) Reason {
 	count, _ := p.ev.FailCount(r, n, true, true, nil)
 	for _, f := range p.s.Failures {
 		name, op := p.s.Resources[f.Res].BaseID, f.Op.Get("operation")
@@ -206,7 +206,7 @@ func (p *run) failedTooOften(r status.ResID, n status.NodeID) bool {
 func (p *run) banAll(r status.ResID, n status.NodeID, source Reason) {
 	p.tables[r][n] = banned
 	p.note(r, n, banned, source)
-	for _, c := range p.choosers(r) {
+	for _, c := range p.scoreHeirs(r) {
 		p.banAll(c, n, source)
 	}
 }
@@ -215,15 +215,15 @@ func (p *run) banAll(r status.ResID, n status.NodeID, source Reason) {
 func (p *run) shutdownLocks() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
-		home := r.Locked
-		if home == status.NoNode && len(r.Active) == 1 && p.s.Lockable(r) {
+		lockedTo := r.Locked
+		if lockedTo == status.NoNode && len(r.Active) == 1 && p.s.Lockable(r) {
 			if n := &p.s.Nodes[r.Active[0]]; n.Shutdown && n.Kind == status.Member && p.cleanShutdown(n) {
-				home = n.Index
+				lockedTo = n.Index
 			}
 		}
 		for n := range p.s.Nodes {
-			if home != status.NoNode && status.NodeID(n) != home {
-				p.addInherited(r.Index, status.NodeID(n), banned, 0, reason(OtherReason, "shutdown lock to "+p.s.Nodes[home].Name))
+			if lockedTo != status.NoNode && status.NodeID(n) != lockedTo {
+				p.addInherited(r.Index, status.NodeID(n), banned, 0, reason(OtherReason, "shutdown lock to "+p.s.Nodes[lockedTo].Name))
 			}
 		}
 	}
@@ -245,13 +245,13 @@ func (p *run) remotes() {
 		for i := range p.s.Resources {
 			r := &p.s.Resources[i]
 			switch {
-			case !r.RemoteConnection && (!r.Managed || p.Frozen[i]):
+			case !r.RemoteConnection && (!r.Managed || p.Frozen[i]): // an unmanaged resource stays where it is
 			case r.RemoteConnection || node.Connection != status.NoRes && (r.FenceDevice || p.hostsGuest(r)):
 				p.add(r.Index, status.NodeID(n), banned, reason(NodeRemote, "not allowed on remote nodes"))
 			case node.BundleOnly && p.s.Resources[p.outermost(r.Index)].Kind != model.Bundle:
 				p.add(r.Index, status.NodeID(n), banned, reason(NodeUnavailable, "the node is a bundle's container"))
 			}
-			if p.livesOn(r) == node.Index {
+			if p.containerNode(r) == node.Index {
 				for o := range p.s.Nodes {
 					if o != n {
 						p.add(r.Index, status.NodeID(o), banned, reason(OtherReason, "the resource runs inside "+node.Name))
@@ -266,8 +266,8 @@ func (p *run) hostsGuest(r *status.Resource) bool {
 	return slices.ContainsFunc(r.Fillers, func(f status.ResID) bool { return p.s.Resources[f].RemoteConnection }) && !r.ReplicaContainer
 }
 
-// livesOn returns the remote or guest node that is the container of r, or NoNode. A guest's connection runs outside of it.
-func (p *run) livesOn(r *status.Resource) status.NodeID {
+// containerNode returns the remote or guest node that is the container of r, or NoNode. A guest's connection runs outside of it.
+func (p *run) containerNode(r *status.Resource) status.NodeID {
 	if r.Container == status.NoRes || r.RemoteConnection {
 		return status.NoNode
 	}

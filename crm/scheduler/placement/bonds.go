@@ -15,18 +15,15 @@ import (
 // Bond is one colocation between two resources: the dependent runs with the primary or, if Score is negative, apart from
 // it. Colocation constraints, groups and bundles are all reduced to bonds, so that later stages handle one form.
 type Bond struct {
-	// ID is that of the constraint, or says what implies the bond.
-	ID                 string
+	ID                 string // the constraint's id, or a text that says what implies the bond
 	Dependent, Primary status.ResID
 	Score              int32
-	// Attribute names the node attribute that has to be the same; "" means the same node.
-	Attribute string
+	Attribute          string // the node attribute whose value must match; "" means the same node
 	// DependentRole and PrimaryRole are RoleUnknown, RoleUnpromoted or RolePromoted.
 	DependentRole, PrimaryRole status.Role
 	// Influence lets the dependent's node preferences move a primary that is already active.
 	Influence bool
-	// Implied is true if a group or bundle implies the bond, and no constraint.
-	Implied bool
+	Implied   bool // the bond comes from a group or bundle, not from a constraint
 
 	number int // in the order of the configuration
 }
@@ -36,7 +33,7 @@ func (b *Bond) factor() float32 { return float32(b.Score) / float32(infinity) }
 
 func (b *Bond) mandatory() bool { return score.Score(b.Score).IsInfinite() }
 
-// The bonds that groups and bundles imply.
+// These texts are the IDs of the bonds that groups and bundles imply.
 const (
 	groupBond     = "the group stays together"
 	containerBond = "the resource must run with its container"
@@ -63,8 +60,10 @@ func (p *run) buildBonds() {
 		asPrimary[b.Primary] = append(asPrimary[b.Primary], b)
 	}
 	for i := range p.s.Resources {
-		p.asDependent = append(p.asDependent, p.sortBonds(p.effectiveBonds(status.ResID(i), asDependent, true), func(b *Bond) status.ResID { return b.Primary }))
-		p.asPrimary = append(p.asPrimary, p.sortBonds(p.effectiveBonds(status.ResID(i), asPrimary, false), func(b *Bond) status.ResID { return b.Dependent }))
+		toPrimaries := p.effectiveBonds(status.ResID(i), asDependent, true)
+		toDependents := p.effectiveBonds(status.ResID(i), asPrimary, false)
+		p.asDependent = append(p.asDependent, p.sortBonds(toPrimaries, func(b *Bond) status.ResID { return b.Primary }))
+		p.asPrimary = append(p.asPrimary, p.sortBonds(toDependents, func(b *Bond) status.ResID { return b.Dependent }))
 	}
 }
 
@@ -72,7 +71,7 @@ func (p *run) addColocation(c *model.Colocation) {
 	points, sets := int32(score.ParseOr(c.Score, 0)), slices.Clone(c.Sets)
 	for i, set := range sets { // in a set, a tag or template is as if its resources were listed
 		sets[i].Members = nil
-		for _, t := range p.subjects("", set) {
+		for _, t := range p.setTargets("", set) {
 			sets[i].Members = append(sets[i].Members, p.s.Resources[t.r].ID)
 		}
 	}
@@ -130,12 +129,12 @@ func (p *run) bind(c *model.Colocation, dependents, primaries model.Set, points 
 	if points == 0 {
 		return
 	}
-	for _, d := range p.subjects("", dependents) {
+	for _, d := range p.setTargets("", dependents) {
 		influence := p.s.Resources[d.r].Critical
 		if v, isSet := cib.ParseBool(c.Influence); isSet {
 			influence = v
 		}
-		for _, to := range p.subjects("", primaries) {
+		for _, to := range p.setTargets("", primaries) {
 			if d.r != to.r {
 				p.Bonds = append(p.Bonds, Bond{ID: c.ID, Dependent: d.r, Primary: to.r, Score: points, Attribute: c.NodeAttribute,
 					DependentRole: roleFilter(d.role), PrimaryRole: roleFilter(to.role), Influence: influence})
@@ -154,10 +153,10 @@ func roleFilter(role string) status.Role {
 
 // addImpliedBonds colocates a resource with its container, the members of a group, and the parts of a bundle's replicas.
 func (p *run) addImpliedBonds(r *status.Resource) {
-	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
+	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.containerNode(r) == status.NoNode {
 		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
 			p.addImpliedBond(containerBond, r.Index, c, infinity, true)
-		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
+		} else if here := p.s.CurrentNode(c); here != status.NoNode { // r cannot move, so pin its container
 			p.add(c, here, infinity, reason(OtherReason, p.s.Resources[c].ID+" contains "+r.ID+", which the cluster is not allowed to move"))
 		}
 	}
@@ -216,13 +215,13 @@ func (p *run) effectiveBonds(r status.ResID, named [][]*Bond, dependent bool) []
 	if parent == status.NoRes {
 		return own
 	}
-	above := p.effectiveBonds(parent, named, dependent)
+	inherited := p.effectiveBonds(parent, named, dependent)
 	switch members := p.s.Resources[parent].Children; {
 	case p.s.Resources[parent].Kind == model.Clone || p.s.Resources[r].ReplicaContainer:
-		return append(own, above...)
-	case p.s.Resources[parent].Kind == model.Bundle:
-	case r == p.member(parent, !dependent):
-		own = append(own, above...)
+		return append(own, inherited...)
+	case p.s.Resources[parent].Kind == model.Bundle: // in a bundle, only the containers inherit bonds
+	case r == p.groupEnd(parent, !dependent): // r acts for its group, so it also takes the other members' constraints
+		own = append(own, inherited...)
 		for _, m := range members {
 			for _, b := range named[m] {
 				if m != r && !b.Implied {
@@ -232,7 +231,7 @@ func (p *run) effectiveBonds(r status.ResID, named [][]*Bond, dependent bool) []
 		}
 	case dependent && slices.ContainsFunc(members[:slices.Index(members, r)], func(m status.ResID) bool { return !p.Managed(m) }):
 		// A member behind an unmanaged one must still satisfy the group's mandatory colocations.
-		return append(own, slices.DeleteFunc(above, func(b *Bond) bool { return b.Score < infinity })...)
+		return append(own, slices.DeleteFunc(inherited, func(b *Bond) bool { return b.Score < infinity })...)
 	}
 	return own
 }

@@ -12,17 +12,17 @@ func (p *run) bundle(r status.ResID) {
 	}
 	p.placeInstances(r, containers, len(containers), b.PerHost)
 	for _, rep := range b.Replicas {
-		p.settle(rep.IP)
+		p.placeTree(rep.IP)
 		if rep.Remote != status.NoRes {
 			p.pinConnection(rep)
-			p.settle(rep.Remote)
+			p.placeTree(rep.Remote)
 		}
 		if rep.Member != status.NoRes {
 			p.placeInContainer(b.Member, rep)
 			p.usable[rep.Node] = p.Node[rep.Container] != status.NoNode && !p.s.Nodes[rep.Node].Standby
 		}
 	}
-	p.settle(b.Member)
+	p.placeTree(b.Member)
 }
 
 func (p *run) recordBundle(r status.ResID) {
@@ -36,16 +36,16 @@ func (p *run) recordBundle(r status.ResID) {
 	p.recordAll(stageBundle, b.Member)
 }
 
-// pinConnection applies to a container on a remote node: its connection must run where that node's connection runs.
+// pinConnection keeps the connection of a replica whose container is on a remote node on the same host as that node's connection.
 func (p *run) pinConnection(rep status.Replica) {
-	at := p.Node[rep.Container]
-	if at == status.NoNode || p.s.Nodes[at].Connection == status.NoRes {
+	host := p.Node[rep.Container]
+	if host == status.NoNode || p.s.Nodes[host].Connection == status.NoRes {
 		return
 	}
-	via := p.Node[p.s.Nodes[at].Connection]
+	connectionHost := p.Node[p.s.Nodes[host].Connection]
 	for n := range p.s.Nodes {
-		if status.NodeID(n) != via {
-			p.add(rep.Remote, status.NodeID(n), banned, reason(OtherReason, "the bundle's container is on remote node "+p.s.Nodes[at].Name))
+		if status.NodeID(n) != connectionHost {
+			p.add(rep.Remote, status.NodeID(n), banned, reason(OtherReason, "the bundle's container is on remote node "+p.s.Nodes[host].Name))
 		}
 	}
 }
@@ -65,5 +65,5 @@ func (p *run) placeInContainer(member status.ResID, rep status.Replica) {
 		p.tables[rep.Member][rep.Node] = infinity
 		p.note(rep.Member, rep.Node, infinity, reason(OtherReason, "the resource runs inside this container"))
 	}
-	p.settle(rep.Member)
+	p.placeTree(rep.Member)
 }

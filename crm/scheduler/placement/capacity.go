@@ -52,7 +52,7 @@ func (p *run) consumeCapacity(r status.ResID, n status.NodeID) {
 	p.Capacities = append(p.Capacities, CapacityRecord{"pcmk__assign_resource", r, n, sortedCapacities(need)})
 	for name, v := range need {
 		if _, has := p.free[n][name]; !has {
-			v = 0 // there is none to take from
+			v = 0 // the node does not define this kind of capacity
 		}
 		p.free[n][name] -= v
 	}
@@ -77,8 +77,8 @@ func (p *run) fits(need map[string]int, n status.NodeID) bool {
 	return true
 }
 
-// withRoom returns the best node that has room for a primitive, NoNode if there is none.
-func (p *run) withRoom(r status.ResID) status.NodeID {
+// bestWithCapacity returns the best node with enough free capacity for a primitive and its colocated resources, or NoNode.
+func (p *run) bestWithCapacity(r status.ResID) status.NodeID {
 	if !p.usesUtilization() {
 		return p.best(r)
 	}
@@ -92,15 +92,15 @@ func (p *run) withRoom(r status.ResID) status.NodeID {
 		return p.askForRoom(r, need)
 	}
 	p.banFullNodes(r, need)
-	defer func() { p.crowded = false }()
+	defer func() { p.noNodeFitsAll = false }()
 	return p.best(r)
 }
 
 // banFullNodes bans r from the nodes that cannot hold need, the utilization of r and everything colocated with it. If no
 // node can hold that much, it bans only the nodes that cannot hold r alone.
 func (p *run) banFullNodes(r status.ResID, need map[string]int) {
-	p.crowded = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.allows(p.tables[r], n) && p.fits(need, n) })
-	if p.crowded {
+	p.noNodeFitsAll = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.allows(p.tables[r], n) && p.fits(need, n) })
+	if p.noNodeFitsAll {
 		need = p.s.Resources[r].Utilization
 	}
 	for n := range p.s.Nodes {
@@ -115,9 +115,9 @@ func (p *run) banFullNodes(r status.ResID, need map[string]int) {
 func (p *run) colocatedWith(r status.ResID) []status.ResID {
 	all := []status.ResID{r}
 	for i := 0; i < len(all); i++ {
-		put := func(o status.ResID) {
+		addFirstPrimitive := func(o status.ResID) {
 			for p.s.Resources[o].Kind != model.Primitive {
-				parts := p.choosers(o)
+				parts := p.scoreHeirs(o)
 				if len(parts) == 0 {
 					return
 				}
@@ -129,13 +129,13 @@ func (p *run) colocatedWith(r status.ResID) []status.ResID {
 		}
 		for _, b := range p.asDependent[all[i]] {
 			if b.Score >= infinity && b.DependentRole == status.RoleUnknown {
-				put(b.Primary)
+				addFirstPrimitive(b.Primary)
 			}
 		}
 		for _, b := range p.asPrimary[all[i]] {
-			onTheWay := b.Primary != p.outermost(r) && p.s.Resources[b.Primary].Kind == model.Clone && p.s.Resources[b.Dependent].Kind != model.Clone
-			if b.Score >= infinity && b.DependentRole == status.RoleUnknown && !onTheWay {
-				put(b.Dependent)
+			canUseOtherInstance := b.Primary != p.outermost(r) && p.s.Resources[b.Primary].Kind == model.Clone && p.s.Resources[b.Dependent].Kind != model.Clone
+			if b.Score >= infinity && b.DependentRole == status.RoleUnknown && !canUseOtherInstance {
+				addFirstPrimitive(b.Dependent)
 			}
 		}
 	}

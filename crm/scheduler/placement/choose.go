@@ -32,11 +32,11 @@ func (p *run) choose(r status.ResID) {
 	switch {
 	case !p.Managed(r):
 		p.assign(r, p.s.CurrentNode(r))
-		p.chosen[r] = 0 // it had no choice
+		p.chosen[r] = 0 // an unmanaged resource stays where it is, whatever its score
 	case p.s.Options.StopAll:
 		p.assign(r, status.NoNode)
 	default:
-		p.assign(r, p.withRoom(r))
+		p.assign(r, p.bestWithCapacity(r))
 	}
 }
 
@@ -84,18 +84,19 @@ func (p *run) updateRemoteNode(r status.ResID, placed bool) {
 
 // best returns the preferred node for a primitive, or NoNode if no node can take it.
 func (p *run) best(r status.ResID) status.NodeID {
-	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.stays(r)
+	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.prefersCurrent(r)
 	n := p.bestOf(r, func(n status.NodeID) bool { return p.allows(t, n) && (!stays || n == current || t[n] > t[current]) })
 	if n == status.NoNode && p.s.HaveRemotes { // fall back on a guest node, which may still come up
-		if n = p.bestOf(r, func(status.NodeID) bool { return true }); n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
+		n = p.bestOf(r, func(status.NodeID) bool { return true })
+		if n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
 			n = status.NoNode
 		}
 	}
 	return n
 }
 
-// stays reports whether a primitive keeps its current node on equal scores, whatever the load and even without stickiness.
-func (p *run) stays(r status.ResID) bool {
+// prefersCurrent reports whether a primitive keeps its current node on equal scores, whatever the load and even without stickiness.
+func (p *run) prefersCurrent(r status.ResID) bool {
 	t, current := p.tables[r], p.s.CurrentNode(r)
 	return current != status.NoNode && p.allows(t, current) && (p.staying || t[current] > 0 && !p.isUniqueInstance(r))
 }
@@ -134,11 +135,11 @@ func (p *run) isUniqueInstance(r status.ResID) bool {
 // allows reports whether node n is usable and has no negative score in t.
 func (p *run) allows(t table, n status.NodeID) bool { return p.usable[n] && t[n] >= 0 }
 
-// compareNodes compares two nodes: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
+// compareNodes sorts the better node first: higher score, more free capacity, fewer primitives, the current node, then by name.
 func (p *run) compareNodes(t table, current, a, b status.NodeID) int {
 	strategy := p.s.Options.Placement
 	c := cmp.Compare(p.effectiveScore(t, b), p.effectiveScore(t, a))
-	if c == 0 && (strategy == "balanced" || p.crowded) {
+	if c == 0 && (strategy == "balanced" || p.noNodeFitsAll) {
 		c = p.compareFree(b, a)
 	}
 	if c == 0 && strategy != "minimal" {

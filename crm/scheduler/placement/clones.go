@@ -9,21 +9,21 @@ import (
 // This file distributes the instances of a clone over the nodes, and moves as few running ones as possible.
 
 // clone places the instances of a clone.
-func (p *run) clone(k status.ResID) {
-	rsc := &p.s.Resources[k]
+func (p *run) clone(clone status.ResID) {
+	rsc := &p.s.Resources[clone]
 	if rsc.Promotable {
-		p.preferPromotable(k)
+		p.preferPromotable(clone)
 	}
-	for _, b := range p.asDependent[k] {
+	for _, b := range p.asDependent[clone] {
 		p.visit(b.Primary)
 	}
-	for _, b := range p.asPrimary[k] {
-		propagation{run: p, at: k, soft: true}.apply(p.tables[k], b)
+	for _, b := range p.asPrimary[clone] {
+		propagation{run: p, at: clone, soft: true}.apply(p.tables[clone], b)
 	}
-	p.recordAll(stageClone, k)
-	p.placeInstances(k, slices.Clone(rsc.Children), rsc.Clone.Max, rsc.Clone.NodeMax)
+	p.recordAll(stageClone, clone)
+	p.placeInstances(clone, slices.Clone(rsc.Children), rsc.Clone.Max, rsc.Clone.NodeMax)
 	if rsc.Promotable {
-		p.promote(k)
+		p.promote(clone)
 	}
 }
 
@@ -42,46 +42,46 @@ func (p *run) recordAll(stage string, r status.ResID) {
 	}
 }
 
-// placeInstances places the instances of clone k, or the containers of bundle k: at most total, and perNode on each node.
+// placeInstances places the instances of a clone, or the containers of a bundle: at most total, and perNode on each node.
 // It first keeps running instances on their nodes, up to a fair share for each node, and then places the rest.
-func (p *run) placeInstances(k status.ResID, instances []status.ResID, total, perNode int) {
+func (p *run) placeInstances(clone status.ResID, instances []status.ResID, total, perNode int) {
 	p.contributions = map[*Bond]*contribution{}
 	defer func() { p.contributions = nil }()
-	m := &instancePlacer{run: p, clone: k, total: total, perNode: perNode, taken: make([]int, len(p.s.Nodes))}
-	fair := max(1, total/max(1, p.countAllowed(p.tables[k]))) // instances that each node deserves
-	p.ranks[k] = p.rank(k, instances)
-	status.MergeSort(instances, func(a, b status.ResID) int { return p.ranks[k].compare(a, b, p.instancePriority) })
-	p.Instances[k] = instances
+	m := &instancePlacer{run: p, clone: clone, total: total, perNode: perNode, taken: make([]int, len(p.s.Nodes))}
+	fairShare := max(1, total/max(1, p.countAllowed(p.tables[clone]))) // the instances per node if they were spread evenly
+	p.ranks[clone] = p.rank(clone, instances)
+	status.MergeSort(instances, func(a, b status.ResID) int { return p.ranks[clone].compare(a, b, p.instancePriority) })
+	p.Instances[clone] = instances
 	for _, i := range instances {
-		for _, r := range p.parts(i) {
+		for _, r := range p.withMembers(i) {
 			if p.s.Resources[r].Blocked && perNode == 1 {
 				m.occupied = append(m.occupied, p.s.Resources[r].Active...)
 			}
 		}
 		if p.mayStillRun(i) {
-			for _, r := range p.parts(i) {
+			for _, r := range p.withMembers(i) {
 				p.banEverywhere(r, reason(OtherReason, "this instance may still be running on a lost node, so other instances are used instead"))
 			}
-			m.attempt(i, nil)
+			m.placeInstance(i, nil)
 			m.placed++ // it counts towards the total, or clone-max could be exceeded
 		}
 	}
 	for _, i := range instances {
-		if !p.done(i) && m.mayStay(i) && m.taken[p.s.CurrentNode(i)] < fair {
-			m.tryStay(i, p.s.CurrentNode(i))
+		if !p.done(i) && m.mayStay(i) && m.taken[p.s.CurrentNode(i)] < fairShare {
+			m.tryCurrentNode(i, p.s.CurrentNode(i))
 		}
 	}
 	for _, i := range instances {
 		switch {
 		case p.done(i):
 		case m.placed < total:
-			m.attempt(i, nil)
+			m.placeInstance(i, nil)
 			m.count(i)
 		default:
 			m.leaveOut(i)
 		}
 	}
-	p.enough[k] = m.placed >= total
+	p.fullyPlaced[clone] = m.placed >= total
 }
 
 // mayStillRun reports whether an anonymous instance was on a lost node that cannot be fenced, with no proof that it has
@@ -92,8 +92,8 @@ func (p *run) mayStillRun(i status.ResID) bool {
 	})
 }
 
-// parts returns an instance and, if it is a group, its members.
-func (p *run) parts(i status.ResID) []status.ResID {
+// withMembers returns an instance and, if it is a group, its members.
+func (p *run) withMembers(i status.ResID) []status.ResID {
 	return append([]status.ResID{i}, p.s.Resources[i].Children...)
 }
 
@@ -117,29 +117,29 @@ func (m *instancePlacer) count(i status.ResID) {
 	}
 }
 
-// mayStay reports whether an instance runs well on a node that can still have it.
+// mayStay reports whether an instance is running, has not failed, and is still allowed on its current node.
 func (m *instancePlacer) mayStay(i status.ResID) bool {
-	r, home := &m.s.Resources[i], m.s.CurrentNode(i)
-	return home != status.NoNode && !r.Failed && !r.Orphan && m.allows(m.tables[m.clone], home) && m.allows(m.tables[i], home)
+	r, current := &m.s.Resources[i], m.s.CurrentNode(i)
+	return current != status.NoNode && !r.Failed && !r.Orphan && m.allows(m.tables[m.clone], current) && m.allows(m.tables[i], current)
 }
 
-// tryStay keeps an instance on its current node, unless better nodes have room for all instances that are still to be
+// tryCurrentNode keeps an instance on its current node, unless better nodes have room for all instances that are still to be
 // placed. It places the instance on trial. If another node wins, it undoes that, excludes the node and tries again.
-func (m *instancePlacer) tryStay(i status.ResID, home status.NodeID) {
+func (m *instancePlacer) tryCurrentNode(i status.ResID, current status.NodeID) {
 	var excluded []status.NodeID
 	for left := m.total - m.placed; left > 0; {
 		undo := m.checkpoint(i)
 		m.staying = true
-		m.attempt(i, excluded)
+		m.placeInstance(i, excluded)
 		m.staying = false
 		n := m.nodeOf(i)
-		if n == home {
+		if n == current {
 			m.count(i)
 			return
 		}
 		undo()
 		if n == status.NoNode {
-			for _, c := range m.s.Resources[i].Children { // a group gets no second chance: its members have been decided about
+			for _, c := range m.s.Resources[i].Children { // mark a group's members as final, so that they are not placed elsewhere later
 				m.state[c] = placed
 			}
 			return
@@ -149,18 +149,19 @@ func (m *instancePlacer) tryStay(i status.ResID, home status.NodeID) {
 	}
 }
 
-// attempt places an instance on a node that has room for one more and is not excluded.
-func (m *instancePlacer) attempt(i status.ResID, excluded []status.NodeID) {
+// placeInstance places an instance on a node that has room for one more and is not excluded.
+func (m *instancePlacer) placeInstance(i status.ResID, excluded []status.NodeID) {
 	for n := range m.s.Nodes {
 		n := status.NodeID(n)
-		if m.s.Resources[i].Orphan || !m.allows(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(excluded, n) ||
-			slices.Contains(m.occupied, n) && !m.blocked(i) && !m.runsUniqueOn(i, n) {
-			for _, r := range m.parts(i) {
+		noRoom := !m.allows(m.tables[m.clone], n) || m.taken[n] >= m.perNode
+		heldByBlocked := slices.Contains(m.occupied, n) && !m.blocked(i) && !m.runsUniqueOn(i, n)
+		if m.s.Resources[i].Orphan || noRoom || slices.Contains(excluded, n) || heldByBlocked {
+			for _, r := range m.withMembers(i) {
 				m.add(r, n, banned, reason(NoRoomForInstance, "the node cannot take another instance"))
 			}
 		}
 	}
-	m.settle(i)
+	m.placeTree(i)
 }
 
 // runsUniqueOn reports whether i is a unique instance that already runs on n. It may share n with a blocked instance,
@@ -171,7 +172,7 @@ func (m *instancePlacer) runsUniqueOn(i status.ResID, n status.NodeID) bool {
 
 // leaveOut gives a surplus instance no node. An unmanaged instance stays where it is.
 func (m *instancePlacer) leaveOut(i status.ResID) {
-	for _, r := range m.parts(i) {
+	for _, r := range m.withMembers(i) {
 		m.banEverywhere(r, reason(NoInstanceLeft, "all instances are in use"))
 		n := status.NoNode
 		if !m.Managed(r) {
@@ -184,7 +185,7 @@ func (m *instancePlacer) leaveOut(i status.ResID) {
 // checkpoint returns a function that undoes everything that placing instance i changes.
 func (p *run) checkpoint(i status.ResID) (undo func()) {
 	before := map[status.ResID]table{}
-	for _, r := range p.parts(i) {
+	for _, r := range p.withMembers(i) {
 		before[r] = slices.Clone(p.tables[r])
 	}
 	notes := len(p.Wishes)

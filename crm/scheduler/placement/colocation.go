@@ -13,7 +13,7 @@ import (
 // group, a mandatory positive bond follows its last member, and any other bond its first. A primary that is not placed yet
 // means that the colocations form a cycle, and the bond is ignored.
 func (p *run) applyColocation(d status.ResID, b *Bond) {
-	primary := p.member(b.Primary, b.Score >= infinity)
+	primary := p.groupEnd(b.Primary, b.Score >= infinity)
 	if p.state[primary] != placed {
 		return
 	}
@@ -24,11 +24,12 @@ func (p *run) applyColocation(d status.ResID, b *Bond) {
 	case kind == model.Primitive || kind == model.Group:
 		p.colocateWithNode(d, b, p.Node[primary])
 	case p.needsRole(b) && !(kind == model.Bundle && p.interleaved(b)):
-		if !(b.Score >= infinity && b.DependentRole == status.RolePromoted && b.PrimaryRole == status.RolePromoted) {
+		if !(b.Score >= infinity && b.DependentRole == status.RolePromoted && b.PrimaryRole == status.RolePromoted) { // promote.go handles that case
 			p.addScores(d, b, optional, func(n status.NodeID) int32 { return p.roleScore(b, n) })
 		}
-	case p.interleaved(b) && b.Score >= 0: // not for a negative score: avoiding just one instance would move d beside another, again and again
-		home := p.nodeOf(p.s.Resources[d].Parent) // of the first member, if d is a later one of a cloned group
+	// A negative score is excluded: if d avoided only one instance, every plan would move it beside another.
+	case p.interleaved(b) && b.Score >= 0:
+		home := p.nodeOf(p.s.Resources[d].Parent) // if d is a later member of a cloned group: the node of the first member
 		pairedNode := p.bestOf(d, func(n status.NodeID) bool {
 			return (home == status.NoNode || n == home) && p.hasInstanceOn(b, n) && (b.DependentRole != status.RoleUnknown || p.instanceComplete(b, n))
 		})
@@ -37,18 +38,18 @@ func (p *run) applyColocation(d status.ResID, b *Bond) {
 		} else if b.Score >= infinity {
 			p.banEverywhere(d, byConstraint(ByColocation, b.ID))
 		}
-	case b.Score >= infinity:
+	case b.Score >= infinity: // any instance will do, so ban only the nodes that have none
 		p.addScores(d, b, optional, func(n status.NodeID) int32 {
 			for _, i := range instances {
-				if at := p.nodeOf(i); at != status.NoNode && p.matches(b, at, n) && !p.blocked(i) {
+				if at := p.nodeOf(i); at != status.NoNode && p.nodesMatch(b, at, n) && !p.blocked(i) {
 					return 0
 				}
 			}
 			return banned
 		})
-	default:
+	default: // an optional or negative bond applies to each instance separately
 		for _, i := range instances {
-			if !p.s.Resources[i].Orphan || !p.enough[b.Primary] {
+			if !p.s.Resources[i].Orphan || !p.fullyPlaced[b.Primary] {
 				p.colocateWithNode(d, b, p.nodeOf(i))
 			}
 		}
@@ -61,12 +62,12 @@ func (p *run) colocateWithNode(d status.ResID, b *Bond, at status.NodeID) {
 		return
 	}
 	p.addScores(d, b, !b.mandatory(), func(n status.NodeID) int32 {
-		switch near := p.matches(b, at, n); {
-		case at == status.NoNode:
+		switch together := p.nodesMatch(b, at, n); {
+		case at == status.NoNode: // the primary runs nowhere: a positive bond lowers every node's score
 			return min(0, -b.Score)
-		case near && b.Score < infinity:
+		case together && b.Score < infinity:
 			return b.Score
-		case !near && b.Score >= infinity:
+		case !together && b.Score >= infinity:
 			return banned
 		}
 		return 0
@@ -89,17 +90,18 @@ func (p *run) addScores(d status.ResID, b *Bond, optional bool, points func(stat
 
 // needsRole reports whether a bond refers only to those instances of a promotable primary that have a certain role.
 func (p *run) needsRole(b *Bond) bool {
-	insiders := p.roleInstances(b.Primary)
-	return b.PrimaryRole != status.RoleUnknown && len(insiders) > 0 && p.s.Resources[insiders[0]].Promotable
+	instances := p.roleInstances(b.Primary)
+	return b.PrimaryRole != status.RoleUnknown && len(instances) > 0 && p.s.Resources[instances[0]].Promotable
 }
 
-// roleScore returns the score of n for the dependent of such a bond. A mandatory dependent takes over the instances' scores.
+// roleScore returns the score of n for the dependent of a bond that needs a role. With a mandatory bond to a clone, that is the
+// score with which the instance got the node.
 func (p *run) roleScore(b *Bond, n status.NodeID) (points int32) {
-	beside := p.instancesInRole(b, n)
-	if b.Score >= infinity && len(beside) == 0 {
+	matching := p.instancesInRole(b, n)
+	if b.Score >= infinity && len(matching) == 0 {
 		return banned
 	}
-	for _, i := range beside {
+	for _, i := range matching {
 		if b.Score < infinity {
 			points = sum(points, b.Score)
 		} else if p.s.Resources[b.Primary].Kind == model.Clone {
@@ -112,7 +114,7 @@ func (p *run) roleScore(b *Bond, n status.NodeID) (points int32) {
 // instancesInRole returns the primary's instances on n that have the role which the bond asks for.
 func (p *run) instancesInRole(b *Bond, n status.NodeID) (out []status.ResID) {
 	for _, i := range p.roleInstances(b.Primary) {
-		if at := p.hostNode(p.nodeOf(i)); at != status.NoNode && p.Role[i] == b.PrimaryRole && p.matches(b, at, n) {
+		if at := p.hostNode(p.nodeOf(i)); at != status.NoNode && p.Role[i] == b.PrimaryRole && p.nodesMatch(b, at, n) {
 			out = append(out, i)
 		}
 	}
@@ -127,8 +129,8 @@ func (p *run) roleInstances(r status.ResID) []status.ResID {
 	return p.Instances[r]
 }
 
-// member returns the first or last member of a group. For any other resource it returns r.
-func (p *run) member(r status.ResID, last bool) status.ResID {
+// groupEnd returns the first or last member of a group. For any other resource it returns r.
+func (p *run) groupEnd(r status.ResID, last bool) status.ResID {
 	rsc := &p.s.Resources[r]
 	switch {
 	case rsc.Kind != model.Group || len(rsc.Children) == 0:
@@ -140,9 +142,9 @@ func (p *run) member(r status.ResID, last bool) status.ResID {
 }
 
 // firstMember returns the member whose scores and node represent a group. For any other resource it returns r.
-func (p *run) firstMember(r status.ResID) status.ResID { return p.member(r, false) }
+func (p *run) firstMember(r status.ResID) status.ResID { return p.groupEnd(r, false) }
 
-// nodeOf returns where a unit is: a primitive, or a group by its first member.
+// nodeOf returns the node chosen for a primitive, or for the first member of a group.
 func (p *run) nodeOf(r status.ResID) status.NodeID { return p.Node[p.firstMember(r)] }
 
 // interleaved reports whether each instance of the dependent is paired with just one instance of the primary.

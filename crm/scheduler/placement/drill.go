@@ -6,7 +6,8 @@ import (
 	"systole/crm/model"
 )
 
-// This file keeps a failover drill from blocking a real failover (crm/control/drill/DESIGN.md).
+// This file keeps a failover drill, a test that moves resources with temporary location constraints, from blocking a real
+// failover.
 
 // suspendedDrill reports whether l belongs to a drill and must be ignored, because a target node of the drill is unusable.
 // Maintenance counts as unusable: the survivor of a pair plans as if its peer were online and in maintenance.

@@ -7,7 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file says where the configuration lets resources run, whatever runs or has failed where now.
+// This file computes where the configuration allows resources to run, regardless of the cluster's current state.
 
 // Eligibility is what location constraints and mandatory colocations allow.
 type Eligibility struct {
@@ -25,7 +25,7 @@ func Eligible(s *status.Status) Eligibility {
 	p.buildBonds()
 	e := Eligibility{Bonds: p.Bonds, run: p}
 	for n := range s.Nodes {
-		for e.narrow(status.NodeID(n)) {
+		for e.narrow(status.NodeID(n)) { // repeat, because a ban can pass along a chain of colocations
 		}
 	}
 	return e

@@ -16,10 +16,8 @@ type NodeExplanation struct {
 	Score         int32
 	Considered    bool
 	Contributions []Wish
-	// Refusals say why the resource cannot be there; none means it could.
-	Refusals []string
-	// Against are the same refusals as values.
-	Against []Reason
+	Refusals      []string // why the resource cannot run on the node; empty if it can
+	Against       []Reason // the same reasons, in a form for programs
 }
 
 // Explain returns one sentence on why a resource got its node, and the scores on each node in order of name. The placement
@@ -92,11 +90,11 @@ func whyChosen(name string, nodes []NodeExplanation) string {
 	return why
 }
 
-// refusals returns the bans among the contributions, and what the node's state forbids.
+// refusals returns all reasons why a resource cannot run on n: the bans among e's contributions, and the node's state.
 func refusals(n *status.Node, e *NodeExplanation) []Reason {
 	var out []Reason
-	add := func(is bool, why Reason) {
-		if is && !slices.Contains(out, why) {
+	add := func(applies bool, why Reason) {
+		if applies && !slices.Contains(out, why) {
 			out = append(out, why)
 		}
 	}

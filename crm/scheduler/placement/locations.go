@@ -20,19 +20,20 @@ func (p *run) locations() {
 		}
 	}
 	for i := range p.s.Resources {
-		if d := p.Discovery[status.ResID(i)]; d[status.NoNode] != "" {
+		if d := p.Discovery[status.ResID(i)]; d[status.NoNode] != "" { // only resource-discovery=exclusive sets this entry
 			p.restrict(status.ResID(i), d)
 		}
 	}
 }
 
+// restrict bans r and its descendants from every node that has no entry in d.
 func (p *run) restrict(r status.ResID, d Discovery) {
 	for n := range p.s.Nodes {
 		if d[status.NodeID(n)] == "" {
 			p.add(r, status.NodeID(n), banned, reason(ExclusiveElsewhere, "resource-discovery=exclusive elsewhere"))
 		}
 	}
-	for _, c := range p.choosers(r) {
+	for _, c := range p.scoreHeirs(r) {
 		p.restrict(c, d)
 	}
 }
@@ -45,9 +46,9 @@ func (d Discovery) Allows(n status.NodeID) bool { return cmp.Or(d[n], d[status.N
 
 func (p *run) location(l *model.Location) {
 	discovery := strings.ToLower(l.Discovery)
-	special := discovery != "" && discovery != "always"
-	for _, t := range p.located(l) {
-		if special && p.Discovery[t.r] == nil {
+	limitsProbes := discovery != "" && discovery != "always"
+	for _, t := range p.locationTargets(l) {
+		if limitsProbes && p.Discovery[t.r] == nil {
 			p.Discovery[t.r] = Discovery{}
 		}
 		if discovery == "exclusive" {
@@ -62,7 +63,7 @@ func (p *run) location(l *model.Location) {
 					return
 				}
 				p.addInherited(t.r, n, int32(points), node.ConfigScore, byConstraint(ByLocation, l.ID))
-				if special {
+				if limitsProbes {
 					p.Discovery[t.r][n] = discovery
 				}
 			})
@@ -78,8 +79,8 @@ type target struct {
 	matches []string
 }
 
-// subjects returns the resources that the sets name. role is the default for a set without one.
-func (p *run) subjects(role string, sets ...model.Set) (out []target) {
+// setTargets returns the resources that the sets name. role is the default for a set without one.
+func (p *run) setTargets(role string, sets ...model.Set) (out []target) {
 	for _, set := range sets {
 		for _, m := range set.Members {
 			for _, r := range p.resolveName(m) {
@@ -90,8 +91,8 @@ func (p *run) subjects(role string, sets ...model.Set) (out []target) {
 	return out
 }
 
-func (p *run) located(l *model.Location) []target {
-	out := p.subjects(l.Role, append([]model.Set{{Members: []string{l.Resource}}}, l.Sets...)...)
+func (p *run) locationTargets(l *model.Location) []target {
+	out := p.setTargets(l.Role, append([]model.Set{{Members: []string{l.Resource}}}, l.Sets...)...)
 	if l.Pattern == "" {
 		return out
 	}

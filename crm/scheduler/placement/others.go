@@ -11,19 +11,20 @@ type Others interface {
 	Choose(Choice) status.NodeID
 	// Count is called when a primitive gets a node (1), or gives it back (-1).
 	Count(r status.ResID, n status.NodeID, more int)
-	// Unsure is called when the placement depends on more than the answers of Choose. It may be wrong then.
+	// Unsure is called when the result may be wrong, because it depends on the omitted resources in ways that Choose does not
+	// cover.
 	Unsure()
 }
 
 // Choice is what remains to be decided for a primitive when its scores are known.
 type Choice struct {
 	// Nodes are the candidates, and Scores what each is worth.
-	Nodes  []status.NodeID
-	Scores []int32
-	// Current is where it runs. With Stays, that node wins against all with the same score.
-	Current status.NodeID
-	Stays   bool
-	// Alone is its utilization, and Together includes all that has to be with it. Both are empty if any node has room.
+	Nodes   []status.NodeID
+	Scores  []int32
+	Current status.NodeID // the node on which the primitive runs now
+	Stays   bool          // Current wins against all nodes with the same score
+	// Alone is the primitive's utilization; Together adds that of its colocated resources. Both are empty if capacity does not
+	// count.
 	Alone, Together map[string]int
 }
 
@@ -38,7 +39,7 @@ func (p *run) choice(r status.ResID, nodes []status.NodeID) Choice {
 // askForRoom lets Options.Others pick a node with enough capacity. Full nodes are not banned in the table of r.
 func (p *run) askForRoom(r status.ResID, need map[string]int) status.NodeID {
 	c := p.choice(r, p.candidates(r, func(n status.NodeID) bool { return p.allows(p.tables[r], n) }))
-	c.Stays, c.Alone, c.Together = p.stays(r), p.s.Resources[r].Utilization, need
-	p.asked[r] = true
+	c.Stays, c.Alone, c.Together = p.prefersCurrent(r), p.s.Resources[r].Utilization, need
+	p.chosenByOthers[r] = true
 	return p.options.Others.Choose(c)
 }

@@ -16,12 +16,9 @@ import (
 
 // Placement says where every primitive will be and in which role.
 type Placement struct {
-	// Node is indexed by ResID: the node chosen for a primitive, NoNode if none. Collectives have none.
-	Node []status.NodeID
-	// Role is indexed by ResID: the role it is to have there.
-	Role []status.Role
-	// Capacities are the utilization lines of the run, in order (crm_simulate -U).
-	Capacities []CapacityRecord
+	Node       []status.NodeID  // by ResID: the node chosen for a primitive; NoNode if none, and for a group, clone or bundle
+	Role       []status.Role    // by ResID: the planned role
+	Capacities []CapacityRecord // the utilization lines of crm_simulate -U, in order
 	// Order lists the top-level resources by priority and, if utilization counts, by their node scores.
 	Order []status.ResID
 	// Compared is the order in which nodes' scores were compared for Order. It is empty unless utilization counts.
@@ -48,10 +45,8 @@ type Placement struct {
 
 // Options control one call of [Place].
 type Options struct {
-	// Notes keeps the source of every score, for Explain.
-	Notes bool
-	// Memory is that of the status; may be nil.
-	Memory *status.Memory
+	Notes  bool           // record the source of every score, for Explain
+	Memory *status.Memory // a cache from earlier runs; may be nil
 	// Others stand for resources that share the cluster and are not in the status.
 	Others Others
 
@@ -63,10 +58,8 @@ type Wish struct {
 	Resource status.ResID
 	Node     status.NodeID
 	Score    int32
-	// Source says what made it: a constraint's id, "stickiness", a failure…
-	Source string
-	// Reason is Source in a form for programs.
-	Reason Reason
+	Source   string // where the score comes from, such as a constraint's id or "stickiness"
+	Reason   Reason // Source in a form for programs
 }
 
 // Fencing is a node to be fenced, and why.
@@ -102,7 +95,7 @@ type record struct {
 	table table
 }
 
-// Scores returns all that were considered, in the order in which they were (crm_simulate -s).
+// Scores returns every recorded score, in the order of recording (crm_simulate -s).
 func (p *Placement) Scores() (out []ScoreRecord) {
 	for _, r := range p.scores {
 		if r.table == nil {
@@ -176,12 +169,12 @@ type run struct {
 	asDependent, asPrimary [][]*Bond                        // the colocations that affect a resource, most important first
 	promotionScores        []int32                          // an instance's score for promotion; in the end it includes the dependents' preferences
 	ranks                  []ranks                          // of the instances of a clone
-	enough                 []bool                           // clones that have as many instances placed as they may
-	staying                bool                             // set during tryStay: the current node wins ties
-	crowded                bool                             // no node has room for a resource and all that has to be with it
+	fullyPlaced            []bool                           // clones that have as many instances placed as they may
+	staying                bool                             // set during tryCurrentNode: the current node wins ties
+	noNodeFitsAll          bool                             // no node has room for the current resource together with its colocated ones
 	contributions          map[*Bond]*contribution          // set during placeInstances
 	promotedLocations      []Wish                           // locations for role Promoted
-	asked                  []bool                           // primitives whose node Options.Others has chosen
+	chosenByOthers         []bool                           // primitives whose node Options.Others has chosen
 	noPromotion            []bool                           // clones whose promotion needs a ticket that is lost
 }
 
@@ -201,7 +194,8 @@ func newRun(s *status.Status, options Options) *run {
 			Instances: make([][]status.ResID, n), s: s, tables: make([]table, n),
 		},
 		options: options, ev: s.Evaluator(), state: make([]state, n), chosen: make([]int32, n), load: make([]int32, len(s.Nodes)),
-		promotionScores: make([]int32, n), ranks: make([]ranks, n), enough: make([]bool, n), noPromotion: make([]bool, n), asked: make([]bool, n),
+		promotionScores: make([]int32, n), ranks: make([]ranks, n), fullyPlaced: make([]bool, n), noPromotion: make([]bool, n),
+		chosenByOthers: make([]bool, n),
 	}
 	p.ev.Memory = options.Memory
 	for i := range s.Nodes {
@@ -233,15 +227,17 @@ func (p *run) visit(r status.ResID) {
 // place places the top-level resource that contains r, unless that has begun already. Members and instances are never
 // placed alone. If colocations form a cycle, place can return before r has a node.
 func (p *run) place(r status.ResID) {
-	if r = p.outermost(r); p.state[r] == waiting {
-		defer func(was bool) { p.staying = was }(p.staying)
+	r = p.outermost(r)
+	if p.state[r] == waiting {
+		wasStaying := p.staying
 		p.staying = false // the flag applies only to the instance that depends on r
-		p.settle(r)
+		p.placeTree(r)
+		p.staying = wasStaying
 	}
 }
 
-// settle places r and its descendants. It does nothing for NoRes, or if r is already placed.
-func (p *run) settle(r status.ResID) {
+// placeTree places r and its descendants. It does nothing for NoRes, or if r is already placed.
+func (p *run) placeTree(r status.ResID) {
 	if r == status.NoRes || p.state[r] == placed {
 		return
 	}
@@ -273,11 +269,11 @@ func (p *run) group(g status.ResID) {
 		p.record(stageGroup, m)
 	}
 	for _, m := range p.s.Resources[g].Children {
-		p.settle(m)
+		p.placeTree(m)
 	}
 }
 
-// record notes a resource's present table for crm_simulate -s.
+// record notes a resource's current table for crm_simulate -s.
 func (p *run) record(stage string, r status.ResID) {
 	if !p.s.Resources[r].Orphan {
 		p.scores = append(p.scores, record{ScoreRecord{Stage: stage, Resource: r}, slices.Clone(p.tables[r])})

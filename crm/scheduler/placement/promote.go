@@ -12,23 +12,23 @@ import (
 // This file chooses which instances of a promotable clone, such as a replicated database, get the Promoted role.
 
 // preferPromotable adds positive promotion scores to the instances' node scores, so that they run where they can be promoted.
-func (p *run) preferPromotable(k status.ResID) {
-	for _, i := range p.s.Resources[k].Children {
+func (p *run) preferPromotable(clone status.ResID) {
+	for _, i := range p.s.Resources[clone].Children {
 		for n := range p.s.Nodes {
-			if v, ok := p.agentScore(k, i, status.NodeID(n)); ok && v > 0 && p.usable[n] {
+			if v, ok := p.agentScore(clone, i, status.NodeID(n)); ok && v > 0 && p.usable[n] {
 				p.add(i, status.NodeID(n), v, reason(ByPromotionScore, "promotion score"))
 			}
 		}
 	}
 }
 
-// agentScore returns the promotion score (master-NAME) that the agent has set for instance i of clone k on node n. A
+// agentScore returns the promotion score (master-NAME) that the agent has set for instance i of a clone on node n. A
 // group's score is the sum of its members'. ok is false if none applies.
-func (p *run) agentScore(k, i status.ResID, n status.NodeID) (points int32, ok bool) {
+func (p *run) agentScore(clone, i status.ResID, n status.NodeID) (points int32, ok bool) {
 	r := &p.s.Resources[i]
 	if r.Kind == model.Group {
 		for _, m := range r.Children {
-			if v, isSet := p.agentScore(k, m, n); isSet {
+			if v, isSet := p.agentScore(clone, m, n); isSet {
 				points, ok = sum(points, v), true
 			}
 		}
@@ -37,19 +37,19 @@ func (p *run) agentScore(k, i status.ResID, n status.NodeID) (points int32, ok b
 	if p.tables[i][n] < 0 {
 		return 0, false
 	}
-	from := n // whose attribute it is
+	attrNode := n // the node that holds the attribute
 	if p.s.Nodes[n].BundleOnly && p.s.Resources[p.outermost(i)].Meta["container-attribute-target"] == "host" {
-		if from = p.hostNode(n); from == status.NoNode {
+		if attrNode = p.hostNode(n); attrNode == status.NoNode {
 			return 0, false
 		}
 	}
-	isSet := p.s.Nodes[from].Attributes
-	text, ok := isSet["master-"+r.HistoryName()]
+	attrs := p.s.Nodes[attrNode].Attributes
+	text, ok := attrs["master-"+r.HistoryName()]
 	if !ok && !r.Unique { // it has no history yet
-		text, ok = isSet["master-"+r.BaseID]
+		text, ok = attrs["master-"+r.BaseID]
 	}
 	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // the attribute may be another instance's
-	if !ok || elsewhere && (r.Unique || !p.s.Resources[k].Known.Has(n) || p.othersActive(k, i, n)) {
+	if !ok || elsewhere && (r.Unique || !p.s.Resources[clone].Known.Has(n) || p.othersActive(clone, i, n)) {
 		return 0, false
 	}
 	v, err := score.Parse(text)
@@ -64,8 +64,8 @@ func (p *run) hostNode(n status.NodeID) status.NodeID {
 	return n
 }
 
-func (p *run) othersActive(k, i status.ResID, n status.NodeID) bool {
-	for _, o := range p.s.Resources[k].Children {
+func (p *run) othersActive(clone, i status.ResID, n status.NodeID) bool {
+	for _, o := range p.s.Resources[clone].Children {
 		if o != i && !slices.Contains(p.s.Resources[o].Children, i) && p.s.Resources[p.firstMember(o)].ActiveOn(n) {
 			return true
 		}
@@ -77,9 +77,9 @@ func (p *run) othersActive(k, i status.ResID, n status.NodeID) bool {
 func (p *run) instancePriority(i status.ResID) int32 {
 	r := &p.s.Resources[i]
 	best := r.Priority
-	if k := r.Parent; k != status.NoRes && p.s.Resources[k].Promotable {
+	if clone := r.Parent; clone != status.NoRes && p.s.Resources[clone].Promotable {
 		for n := range p.s.Nodes {
-			if v, ok := p.agentScore(k, i, status.NodeID(n)); ok && p.usable[n] {
+			if v, ok := p.agentScore(clone, i, status.NodeID(n)); ok && p.usable[n] {
 				best = max(best, v)
 			}
 		}
@@ -87,40 +87,41 @@ func (p *run) instancePriority(i status.ResID) int32 {
 	return best
 }
 
-// promote chooses which instances of clone k to promote, once all have nodes. It computes each instance's own promotion
+// promote chooses which instances of a clone to promote, once all have nodes. It computes each instance's own promotion
 // score, adds the preferences of the resources that depend on the promoted role, and promotes the best up to promoted-max.
-func (p *run) promote(k status.ResID) {
-	named := p.outermost(k) // what constraints name
-	instances := p.Instances[k]
+func (p *run) promote(clone status.ResID) {
+	outer := p.outermost(clone) // the clone or its bundle, which is what constraints refer to
+	instances := p.Instances[clone]
 	for _, i := range instances {
-		for _, b := range p.asDependent[named] {
+		for _, b := range p.asDependent[outer] {
 			p.requirePrimaryInstance(i, b)
 		}
 		n := p.nodeOf(i)
-		if p.promotionScores[i] = p.ownPromotionScore(k, i, n, named); p.promotionScores[i] >= 0 {
-			p.tables[k][n] = sum(p.tables[k][n], p.promotionScores[i])
+		p.promotionScores[i] = p.ownPromotionScore(clone, i, n, outer)
+		if p.promotionScores[i] >= 0 {
+			p.tables[clone][n] = sum(p.tables[clone][n], p.promotionScores[i])
 		}
 	}
 	totals := slices.Repeat(table{absent}, len(p.s.Nodes)) // by host node, since a bundle's dependents run on the hosts
-	for n, points := range p.tables[k] {
+	for n, points := range p.tables[clone] {
 		if at := p.hostNode(status.NodeID(n)); at != status.NoNode {
 			totals[at] = max(totals[at], points)
 		}
 	}
-	for _, b := range p.asPrimary[named] {
+	for _, b := range p.asPrimary[outer] {
 		if b.PrimaryRole == status.RolePromoted {
-			propagation{run: p, at: named, soft: true}.apply(totals, b)
+			propagation{run: p, at: outer, soft: true}.apply(totals, b)
 		}
 	}
 	own := map[status.ResID]int32{}
 	for _, i := range instances {
 		own[i] = p.promotionScores[i]
-		if at := p.hostNode(p.nodeOf(i)); at != status.NoNode && p.promotionScores[i] >= 0 && p.Managed(i) && !p.stuckPromoted(i) {
+		if at := p.hostNode(p.nodeOf(i)); at != status.NoNode && p.promotionScores[i] >= 0 && p.Managed(i) && !p.promotedUnmanaged(i) {
 			p.promotionScores[i] = totals[at]
 		}
 	}
-	p.sortForPromotion(k, instances, own)
-	promoted, there := 0, make([]int, len(p.s.Nodes))
+	p.sortForPromotion(clone, instances, own)
+	promoted, promotedOn := 0, make([]int, len(p.s.Nodes))
 	for _, i := range instances {
 		n := p.nodeOf(i)
 		p.scores = append(p.scores, record{ScoreRecord: ScoreRecord{PromotionScore, i, n, p.promotionScores[i]}})
@@ -128,45 +129,45 @@ func (p *run) promote(k status.ResID) {
 			continue
 		}
 		p.Role[i] = status.RoleUnpromoted
-		if o := p.s.Resources[k].Clone; p.promotable(i, n) && promoted < o.PromotedMax && there[n] < o.PromotedNodeMax {
+		if o := p.s.Resources[clone].Clone; p.promotable(i, n) && promoted < o.PromotedMax && promotedOn[n] < o.PromotedNodeMax {
 			p.Role[i] = status.RolePromoted
 		}
-		if p.Role[i] == status.RolePromoted || p.stuckPromoted(i) {
+		if p.Role[i] == status.RolePromoted || p.promotedUnmanaged(i) {
 			promoted++
-			there[n]++
+			promotedOn[n]++
 		}
 	}
 }
 
-// stuckPromoted reports whether an instance is promoted and unmanaged. It counts against promoted-max on any node.
-func (p *run) stuckPromoted(i status.ResID) bool {
-	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return !p.Managed(r) && p.s.Resources[r].Role == status.RolePromoted })
+// promotedUnmanaged reports whether an instance is promoted and unmanaged. It counts against promoted-max on any node.
+func (p *run) promotedUnmanaged(i status.ResID) bool {
+	return slices.ContainsFunc(p.withMembers(i), func(r status.ResID) bool { return !p.Managed(r) && p.s.Resources[r].Role == status.RolePromoted })
 }
 
 // ownPromotionScore adds up the agent's score, locations and colocations for promoting instance i on its node n.
-func (p *run) ownPromotionScore(k, i status.ResID, n status.NodeID, named status.ResID) int32 {
+func (p *run) ownPromotionScore(clone, i status.ResID, n status.NodeID, outer status.ResID) int32 {
 	r := &p.s.Resources[i]
 	switch {
 	case n == status.NoNode:
 		return banned
-	case p.stuckPromoted(i):
+	case p.promotedUnmanaged(i):
 		return infinity
 	case !p.Managed(i) && r.Role == status.RoleUnpromoted, r.NextRole == status.RoleStopped, r.NextRole == status.RoleUnpromoted:
 		return banned
 	}
-	points, isSet := p.agentScore(k, i, n)
+	points, isSet := p.agentScore(clone, i, n)
 	if !isSet {
-		points = -1
+		points = -1 // without a score from the agent, only a constraint can get the instance promoted
 	}
 	for _, w := range p.promotedLocations {
-		if w.Node == n && w.Resource == named {
+		if w.Node == n && w.Resource == outer {
 			points = sum(points, w.Score)
 		}
 	}
-	for _, b := range p.asDependent[named] {
-		points = sum(points, p.roleBond(b, p.hostNode(n)))
+	for _, b := range p.asDependent[outer] {
+		points = sum(points, p.roleColocationScore(b, p.hostNode(n)))
 	}
-	if p.noPromotion[k] && points >= 0 {
+	if p.noPromotion[clone] && points >= 0 {
 		return banned
 	}
 	return points
@@ -174,18 +175,18 @@ func (p *run) ownPromotionScore(k, i status.ResID, n status.NodeID, named status
 
 // sortForPromotion sorts instances by promotion score, highest first. Ties go to the higher current role, so that the
 // promoted instance stays, and then to the higher score without the dependents' preferences (own).
-func (p *run) sortForPromotion(k status.ResID, instances []status.ResID, own map[status.ResID]int32) {
+func (p *run) sortForPromotion(clone status.ResID, instances []status.ResID, own map[status.ResID]int32) {
 	priority := func(i status.ResID) int32 { return own[i] }
-	role := p.roleOf
 	status.MergeSort(instances, func(a, b status.ResID) int {
-		return cmp.Or(cmp.Compare(p.promotionScores[b], p.promotionScores[a]), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
-			status.FalseFirst(role(b) > status.RoleStopped, role(a) > status.RoleStopped), p.ranks[k].compare(a, b, priority))
+		return cmp.Or(cmp.Compare(p.promotionScores[b], p.promotionScores[a]),
+			status.FalseFirst(p.roleOf(b) == status.RolePromoted, p.roleOf(a) == status.RolePromoted),
+			status.FalseFirst(p.roleOf(b) > status.RoleStopped, p.roleOf(a) > status.RoleStopped), p.ranks[clone].compare(a, b, priority))
 	})
 }
 
-// roleOf returns the present role of an instance; that of a group is the highest of its members.
+// roleOf returns the current role of an instance; that of a group is the highest of its members.
 func (p *run) roleOf(i status.ResID) (role status.Role) {
-	for _, r := range p.parts(i) {
+	for _, r := range p.withMembers(i) {
 		role = max(role, p.s.Resources[r].Role)
 	}
 	return role
@@ -211,80 +212,80 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	})
 }
 
-// roleBond returns what a colocation of the clone's Promoted or Unpromoted role adds to the promotion score on n. A
+// roleColocationScore returns what a colocation of the clone's Promoted or Unpromoted role adds to the promotion score on n. A
 // blocked instance of the primary does not attract, but is still avoided.
-func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
-	meaning := func(near bool) int32 {
+func (p *run) roleColocationScore(b *Bond, n status.NodeID) int32 {
+	scoreIf := func(together bool) int32 {
 		switch {
-		case near && b.DependentRole == status.RoleUnpromoted:
+		case together && b.DependentRole == status.RoleUnpromoted:
 			return -b.Score
-		case near:
+		case together:
 			return b.Score
 		case b.Score >= infinity && b.DependentRole == status.RolePromoted:
 			return banned
 		}
 		return 0
 	}
-	with := func(at status.NodeID) int32 { // one primitive, which has no roles
+	scoreForNode := func(at status.NodeID) int32 { // for a primary without roles that is placed on the node at
 		if b.PrimaryRole != status.RoleUnknown && at != status.NoNode {
 			return 0
 		}
-		return meaning(p.matches(b, at, n))
+		return scoreIf(p.nodesMatch(b, at, n))
 	}
 	switch kind := p.s.Resources[b.Primary].Kind; {
 	case b.DependentRole == status.RoleUnknown:
 		return 0
 	case p.needsRole(b) && slices.ContainsFunc(p.instancesInRole(b, n), func(i status.ResID) bool { return b.Score < 0 || !p.blocked(i) }):
-		return meaning(true)
+		return scoreIf(true)
 	case p.needsRole(b) && kind != model.Clone:
 		return 0
 	case p.needsRole(b):
-		return meaning(false)
+		return scoreIf(false)
 	case p.interleaved(b) && p.instanceComplete(b, n) && p.hasInstanceOn(b, n):
-		return with(n)
+		return scoreForNode(n)
 	case p.interleaved(b) && p.hasInstanceOn(b, n):
-		return meaning(false)
+		return scoreIf(false)
 	case p.interleaved(b):
 		return 0
 	case kind == model.Clone || kind == model.Bundle:
 		total := int32(0)
 		if b.Score < infinity {
 			for _, i := range p.Instances[b.Primary] {
-				total = sum(total, with(p.nodeOf(i)))
+				total = sum(total, scoreForNode(p.nodeOf(i)))
 			}
 		}
 		return total
 	}
-	return with(p.Node[p.member(b.Primary, b.Score >= infinity)])
+	return scoreForNode(p.Node[p.groupEnd(b.Primary, b.Score >= infinity)])
 }
 
-// hasInstanceOn reports whether the primary of a bond has an instance on a node that is not blocked.
+// hasInstanceOn reports whether an instance of the bond's primary is placed on n, and is not blocked.
 func (p *run) hasInstanceOn(b *Bond, n status.NodeID) bool {
 	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
 }
 
 // instanceComplete reports whether enough of a cloned group is on n: all members for a mandatory bond, else the first.
 func (p *run) instanceComplete(b *Bond, n status.NodeID) bool {
-	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n })
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.groupEnd(i, b.Score >= infinity)] == n })
 }
 
 // blocked reports whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
 func (p *run) blocked(i status.ResID) bool {
-	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return p.s.Resources[r].Blocked || p.Frozen[r] })
+	return slices.ContainsFunc(p.withMembers(i), func(r status.ResID) bool { return p.s.Resources[r].Blocked || p.Frozen[r] })
 }
 
 // requirePrimaryInstance unassigns instance i if b requires an instance of another clone on its node, and there is none.
 // An instance that may not be demoted keeps its node, so that it still counts as promoted. If the instance's container has
 // no node, it cannot start anyway, and an instance of the primary on any node in its table is enough.
 func (p *run) requirePrimaryInstance(i status.ResID, b *Bond) {
-	if p.needsRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.interleaved(b) || p.stuckPromoted(i) {
+	if p.needsRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.interleaved(b) || p.promotedUnmanaged(i) {
 		return
 	}
 	hasPrimary := func(n status.NodeID) bool { return p.hostNode(n) != status.NoNode && p.hasInstanceOn(b, p.hostNode(n)) }
 	if n := p.nodeOf(i); hasPrimary(n) || p.hostNode(n) == status.NoNode && len(p.candidates(i, hasPrimary)) > 0 {
 		return
 	}
-	for _, r := range p.parts(i) {
+	for _, r := range p.withMembers(i) {
 		p.unassign(r)
 		p.state[r] = placed
 	}
@@ -303,7 +304,8 @@ func (p *run) roles() {
 		case p.Node[i] == status.NoNode:
 			*role = status.RoleStopped
 		case !p.Managed(r.Index):
-			if *role = r.Role; r.Promotable && r.Role == status.RoleStarted {
+			*role = r.Role
+			if r.Promotable && r.Role == status.RoleStarted {
 				*role = status.RoleUnpromoted
 			}
 		case *role == status.RoleUnknown && r.Parent != status.NoRes && p.Role[r.Parent] != status.RoleUnknown:

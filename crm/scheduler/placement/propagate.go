@@ -25,39 +25,41 @@ type propagation struct {
 // apply adds to t the scores of the resource at the other end of b, and recursively those of the resources behind it. If
 // the bonds form a cycle, a resource gets its own scores back as they were before the call.
 func (k propagation) apply(t table, b *Bond) {
-	open := make(table, 0, len(t))
+	scores := make(table, 0, len(t))
 	k.nodes = make([]status.NodeID, 0, len(t))
 	for n, points := range t {
 		if points > banned {
-			k.nodes, open = append(k.nodes, status.NodeID(n)), append(open, points)
+			k.nodes, scores = append(k.nodes, status.NodeID(n)), append(scores, points)
 		}
 	}
-	k.closed, k.next = make([]bool, len(open)), make(table, len(open))
-	k.walk(open, k.at, b, 1, make([]status.ResID, 0, 16))
+	k.closed, k.next = make([]bool, len(scores)), make(table, len(scores))
+	k.walk(scores, k.at, b, 1, make([]status.ResID, 0, 16))
 	for i, n := range k.nodes {
-		t[n] = open[i]
+		t[n] = scores[i]
 	}
 }
 
-// walk does one step of apply. factor is the product of the bond scores along the path, each as a fraction of INFINITY. A
-// step that would leave no allowed node is skipped, together with everything behind it.
+// walk adds the scores of the resource at the far end of b to t, and recurses. near is the resource at this end. factor is the
+// product of the bond scores so far, each as a fraction of INFINITY. If no allowed node would remain, walk adds nothing and
+// stops.
 func (k propagation) walk(t table, near status.ResID, b *Bond, factor float32, path []status.ResID) {
-	far, behind := b.Dependent, k.asPrimary
+	far, nextBonds := b.Dependent, k.asPrimary
 	if k.reverse {
-		far, behind = b.Primary, k.asDependent
+		far, nextBonds = b.Primary, k.asDependent
 	}
 	d := k.firstMember(far)
 	if slices.Contains(path, d) || !k.reverse && !k.influences(near, b) {
 		return
 	}
-	if factor *= b.factor(); factor == 0 {
-		return // so far away that nothing arrives
+	factor *= b.factor()
+	if factor == 0 {
+		return // the product has underflowed, so nothing further can contribute
 	}
-	if k.asked[d] {
+	if k.chosenByOthers[d] { // the table of d lacks the bans of full nodes, which only Options.Others knows
 		k.options.Others.Unsure()
 	}
 	next := k.weightedScores(d, near, b, factor)
-	left := false // whether an allowed node remains
+	anyAllowed := false
 	for i, was := range t {
 		if k.closed[i] {
 			next[i] = was
@@ -68,13 +70,13 @@ func (k propagation) walk(t table, near status.ResID, b *Bond, factor float32, p
 			k.closed[i] = was > 0
 			points = min(was, 1)
 		}
-		left = left || points >= 0 && !k.closed[i] && k.usable[k.nodes[i]]
+		anyAllowed = anyAllowed || points >= 0 && !k.closed[i] && k.usable[k.nodes[i]]
 		next[i] = points
 	}
-	if left || k.forced && factor == b.factor() {
+	if anyAllowed || k.forced && factor == b.factor() {
 		k.explain(t, next, b)
 		copy(t, next)
-		for _, b := range behind[d] {
+		for _, b := range nextBonds[d] {
 			k.walk(t, d, b, factor, append(path, d))
 		}
 	}
@@ -89,11 +91,11 @@ func (k propagation) weightedScores(d, near status.ResID, b *Bond, factor float3
 		return points
 	}
 	singleNode := factor < 0 && b.Influence && acceptsOneNode(k.tables[d]) && !k.blocked(d)
-	for i, want := range points {
-		if factor < 0 && want < 0 && !(singleNode && k.s.Resources[near].Stickiness < -want) {
-			want = 0
+	for i, preference := range points {
+		if factor < 0 && preference < 0 && !(singleNode && k.s.Resources[near].Stickiness < -preference) {
+			preference = 0
 		}
-		points[i] = scale(factor, want)
+		points[i] = scale(factor, preference)
 	}
 	return points
 }
@@ -111,21 +113,22 @@ func (p *run) influences(near status.ResID, b *Bond) bool {
 // nodeScores returns the score of d for each node in k.nodes. With a node-attribute, it takes the best usable matching node.
 func (k propagation) nodeScores(d status.ResID, b *Bond) table {
 	t, out := k.tables[d], k.next
-	up := k.s.Resources[d].Parent // a member other than the first also adds its group's scores
-	adds := !b.Implied && b.Dependent == d && up != status.NoRes && k.firstMember(up) != d && k.s.Resources[up].Kind == model.Group
+	parent := k.s.Resources[d].Parent // a member other than the first also adds its group's scores
+	laterMember := parent != status.NoRes && k.firstMember(parent) != d && k.s.Resources[parent].Kind == model.Group
+	addsGroupScores := !b.Implied && b.Dependent == d && laterMember
 	own := func(n status.NodeID) int32 {
 		switch {
 		case t[n] == absent || !k.usable[n]:
 			return banned
-		case adds && k.tables[up][n] != absent:
-			return sum(t[n], k.tables[up][n])
+		case addsGroupScores && k.tables[parent][n] != absent:
+			return sum(t[n], k.tables[parent][n])
 		}
 		return t[n]
 	}
 	for i, n := range k.nodes {
 		out[i] = own(n)
 		for o := 0; b.Attribute != "" && o < len(t); o++ {
-			if k.matches(b, status.NodeID(o), n) {
+			if k.nodesMatch(b, status.NodeID(o), n) {
 				out[i] = max(out[i], own(status.NodeID(o)))
 			}
 		}
@@ -152,8 +155,8 @@ func scale(factor float32, points int32) int32 {
 	return 1
 }
 
-// matches reports whether two nodes are the same for a bond. NoNode is like a node without the attribute.
-func (p *run) matches(b *Bond, a, n status.NodeID) bool {
+// nodesMatch reports whether two nodes are the same for a bond. NoNode is like a node without the attribute.
+func (p *run) nodesMatch(b *Bond, a, n status.NodeID) bool {
 	if b.Attribute == "" {
 		return a == n
 	}
@@ -164,9 +167,9 @@ func (p *run) matches(b *Bond, a, n status.NodeID) bool {
 		v, set := p.s.Nodes[n].Attributes[b.Attribute]
 		return v, set
 	}
-	x, has := value(a)
-	y, both := value(n)
-	return has == both && strings.EqualFold(x, y)
+	x, hasX := value(a)
+	y, hasY := value(n)
+	return hasX == hasY && strings.EqualFold(x, y)
 }
 
 // explain records the score changes of one step for [Placement.Explain].

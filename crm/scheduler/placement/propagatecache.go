@@ -29,68 +29,69 @@ func (p *run) applyDependent(i status.ResID, t table, b *Bond) {
 	if !p.influences(i, b) {
 		return
 	}
-	g := p.contributions[b]
-	if g == nil {
+	cached := p.contributions[b]
+	if cached == nil {
 		n := len(t)
-		g = &contribution{points: make(table, n), banned: make([]bool, n), required: make([]bool, n), negative: make([]bool, n)}
+		cached = &contribution{points: make(table, n), banned: make([]bool, n), required: make([]bool, n), negative: make([]bool, n)}
 		all := propagation{run: p, at: i, next: make(table, n)}
 		for n := range t {
 			all.nodes = append(all.nodes, status.NodeID(n))
 		}
-		all.gather(g, i, b, 1, nil)
-		p.contributions[b] = g
+		all.gather(cached, i, b, 1, nil)
+		p.contributions[b] = cached
 	}
-	if !g.exact(p, t) {
+	if !cached.exact(p, t) {
 		uncached.apply(t, b)
 		return
 	}
 	for n := range t {
 		switch {
 		case t[n] == absent || t[n] == banned:
-		case g.banned[n]:
+		case cached.banned[n]:
 			t[n] = banned
-		case g.required[n] || t[n] == infinity:
+		case cached.required[n] || t[n] == infinity:
 			t[n] = infinity
 		default:
-			t[n] += g.points[n]
+			t[n] += cached.points[n]
 		}
 	}
 }
 
 // exact reports whether adding the sum to t equals adding its terms one by one. That holds if no partial sum reaches
 // INFINITY, and some node remains allowed throughout, so that no term would be skipped.
-func (g *contribution) exact(p *run, t table) bool {
-	place := false
+func (cached *contribution) exact(p *run, t table) bool {
+	anyAllowed := false
 	for n, v := range t {
-		if v != absent && v != banned && v != infinity && max(v, -v) > infinity-g.bound-1 {
+		if v != absent && v != banned && v != infinity && max(v, -v) > infinity-cached.bound-1 {
 			return false
 		}
-		place = place || p.allows(t, status.NodeID(n)) && !g.negative[n]
+		anyAllowed = anyAllowed || p.allows(t, status.NodeID(n)) && !cached.negative[n]
 	}
-	return place
+	return anyAllowed
 }
 
-// gather follows the same bonds as [propagation.walk], but sums up the scores in g instead of changing a table.
-func (k propagation) gather(g *contribution, near status.ResID, b *Bond, factor float32, path []status.ResID) {
+// gather follows the same bonds as [propagation.walk], but sums up the scores in cached instead of changing a table.
+func (k propagation) gather(cached *contribution, near status.ResID, b *Bond, factor float32, path []status.ResID) {
 	d := k.firstMember(b.Dependent)
-	if factor *= b.factor(); factor == 0 || slices.Contains(path, d) || !k.influences(near, b) {
+	factor *= b.factor()
+	if factor == 0 || slices.Contains(path, d) || !k.influences(near, b) {
 		return
 	}
 	largest := int32(0)
 	for n, v := range k.weightedScores(d, near, b, factor) {
 		switch {
 		case v <= banned:
-			g.banned[n], g.negative[n] = true, true
+			cached.banned[n], cached.negative[n] = true, true
 		case v >= infinity:
-			g.required[n] = true
+			cached.required[n] = true
 		default:
-			g.points[n] += v
-			g.negative[n] = g.negative[n] || v < 0
+			cached.points[n] += v
+			cached.negative[n] = cached.negative[n] || v < 0
 			largest = max(largest, v, -v)
 		}
 	}
-	g.bound = min(g.bound+largest, infinity)
+	cached.bound = min(cached.bound+largest, infinity)
 	for _, b := range k.asPrimary[d] {
-		k.gather(g, d, b, factor, append(path, d))
+		k.gather(cached, d, b, factor, append(path, d))
 	}
 }

@@ -14,8 +14,8 @@ type ranks map[status.ResID]traits
 type traits struct {
 	// activeOn is the number of nodes on which it is active. Except for forbidden, the other keys compare only active instances.
 	activeOn int
-	// These describe its current node: the instance is banned there; the node is unusable (ignored inside a bundle); the
-	// node is absent from the clone's table.
+	// These describe the instance's current node. forbidden: the instance is banned there. unusable: the node cannot take
+	// resources (ignored inside a bundle). outside: the node is absent from the clone's table.
 	forbidden, unusable, outside bool
 	failed                       bool
 	// aversion is the negated score that colocated resources give its node. It is highest for a node that is offline or
@@ -25,16 +25,17 @@ type traits struct {
 
 func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 	all := ranks{}
-	var strengths table
+	var colocated table
 	for _, i := range instances {
 		r := &p.s.Resources[i]
-		t := traits{activeOn: len(r.Active), failed: slices.ContainsFunc(p.parts(i), func(m status.ResID) bool { return p.s.Resources[m].Failed })}
+		hasFailed := func(m status.ResID) bool { return p.s.Resources[m].Failed }
+		t := traits{activeOn: len(r.Active), failed: slices.ContainsFunc(p.withMembers(i), hasFailed)}
 		if n := p.s.CurrentNode(i); n != status.NoNode {
-			if strengths == nil {
-				strengths = p.colocationScores(k)
+			if colocated == nil {
+				colocated = p.colocationScores(k)
 			}
 			t.forbidden, t.unusable, t.outside = p.tables[i][n] < 0, !p.usable[n] && !p.s.Nodes[n].BundleOnly, p.tables[k][n] == absent
-			t.aversion = -sum(strengths[n], p.s.Nodes[n].Score)
+			t.aversion = -sum(colocated[n], p.s.Nodes[n].Score)
 		}
 		all[i] = t
 	}

@@ -19,7 +19,8 @@ type trial struct {
 	allowed []status.Retry
 }
 
-// tryRetries chooses among the due retries. If that leaves a resource without any, the others are pinned to make one possible.
+// tryRetries selects the due retries that disturb no healthy resource. If a failed resource is left without any retry, it tries
+// again with the healthy resources pinned to their nodes.
 func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) trial {
 	t := trial{s: s, options: Options{Memory: memory}}
 	t.without = placeAll(s.WithOnly(nil), t.options)
@@ -28,7 +29,7 @@ func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) tri
 
 	pinned := t
 	pinned.options.pinned = t.without
-	pinned.admitByNode(t.lastChances(due))
+	pinned.admitByNode(t.leftWithoutRetry(due))
 	if len(pinned.allowed) > len(t.allowed) {
 		return pinned
 	}
@@ -61,8 +62,8 @@ func (p *Placement) countRunning() (count int) {
 	return count
 }
 
-// lastChances returns the refused retries of resources that have no other retry planned.
-func (t *trial) lastChances(due []status.Retry) []status.Retry {
+// leftWithoutRetry returns the refused retries of resources that have no other retry planned.
+func (t *trial) leftWithoutRetry(due []status.Retry) []status.Retry {
 	rest := t.s.WithOnly(t.allowed)
 	return slices.DeleteFunc(slices.Clone(due), func(x status.Retry) bool {
 		where := status.NoNode
@@ -79,8 +80,8 @@ func (t *trial) admitByNode(due []status.Retry) {
 	}
 }
 
-// admit allows as many retries on one node as it can. They must also be harmless without those on other nodes, whose bans return
-// as soon as the resource runs.
+// admit allows as many of a batch of retries on one node as are harmless, bisecting the batch if necessary. They must also be
+// harmless without the retries on other nodes, because the bans there return as soon as the resource runs.
 func (t *trial) admit(batch []status.Retry) {
 	if len(batch) == 0 {
 		return

@@ -15,12 +15,12 @@ func (p *run) tickets() {
 		if !ok || !p.ev.InEffect(t.Source) {
 			continue
 		}
-		held := slices.IndexFunc(p.s.Tickets, func(own status.Ticket) bool { return own.ID == t.Ticket && own.Granted })
-		standby := held >= 0 && p.s.Tickets[held].Standby
-		if held >= 0 && !standby {
+		index := slices.IndexFunc(p.s.Tickets, func(own status.Ticket) bool { return own.ID == t.Ticket && own.Granted })
+		standby := index >= 0 && p.s.Tickets[index].Standby
+		if index >= 0 && !standby {
 			continue
 		}
-		for _, subject := range p.subjects(t.Role, append([]model.Set{{Members: []string{t.Resource}}}, t.Sets...)...) {
+		for _, subject := range p.setTargets(t.Role, append([]model.Set{{Members: []string{t.Resource}}}, t.Sets...)...) {
 			p.applyLossPolicy(subject.r, t, roleFilter(subject.role), standby)
 		}
 	}
@@ -53,12 +53,13 @@ func (p *run) applyLossPolicy(r status.ResID, t *model.Ticket, role status.Role,
 	case rsc.IsActive():
 		why.Text = "loss of ticket " + t.Ticket
 	}
-	here := role == status.RoleUnknown || role == rsc.Role
+	roleMatches := role == status.RoleUnknown || role == rsc.Role
 	switch active := rsc.IsActive() && !standby; {
-	case role == status.RolePromoted && (policy == "demote" || !active && policy != "stop"), active && policy == "fence" && !here:
+	// No ban: either only promotion is forbidden (see noPromotion), or the resource is not in the role that the ticket guards.
+	case role == status.RolePromoted && (policy == "demote" || !active && policy != "stop"), active && policy == "fence" && !roleMatches:
 		return
 	case active && policy == "freeze":
-		p.Frozen[r] = p.Frozen[r] || here
+		p.Frozen[r] = p.Frozen[r] || roleMatches
 		return
 	case active && policy == "fence":
 		for _, n := range rsc.Active {

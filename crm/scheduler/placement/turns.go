@@ -10,7 +10,7 @@ import (
 // Turn holds the sort keys that decide in which order the top-level resources are placed.
 type Turn struct {
 	Resource status.ResID
-	// Scores are the resource's node scores, and here the score of its current node. They are set only if utilization counts.
+	// Scores are the resource's node scores, and currentScore that of its current node. They are set only if utilization counts.
 	Scores       []int32
 	currentScore int32
 	priority     int32
@@ -35,8 +35,9 @@ func (a *Turn) byScore(b *Turn, nodes []status.NodeID) int {
 // turns returns the top-level resources in the order of placement.
 func (p *run) turns() []*Turn {
 	if p.usesUtilization() {
-		none := make(table, len(p.s.Nodes))
-		p.Compared = slices.SortedFunc(slices.Values(p.s.NodesByName), func(a, b status.NodeID) int { return p.compareNodes(none, status.NoNode, a, b) })
+		zeroScores := make(table, len(p.s.Nodes))
+		compare := func(a, b status.NodeID) int { return p.compareNodes(zeroScores, status.NoNode, a, b) }
+		p.Compared = slices.SortedFunc(slices.Values(p.s.NodesByName), compare)
 	}
 	var all []*Turn
 	for _, r := range p.s.Roots {
@@ -56,10 +57,10 @@ func (p *run) turn(r status.ResID) *Turn {
 	if !p.usesUtilization() {
 		return t
 	}
-	unit := p.member(r, true) // it depends on all others
-	t.Scores = slices.Clone(p.tables[unit])
-	for _, b := range p.asDependent[unit] {
-		propagation{run: p, at: unit, reverse: true}.apply(t.Scores, b)
+	last := p.groupEnd(r, true) // the last member of a group depends on all the others
+	t.Scores = slices.Clone(p.tables[last])
+	for _, b := range p.asDependent[last] {
+		propagation{run: p, at: last, reverse: true}.apply(t.Scores, b)
 	}
 	if n := p.s.CurrentNode(r); n != status.NoNode {
 		t.currentScore = t.Scores[n]
