@@ -3,8 +3,8 @@
 // its result is an exit status. Programs never call os.Exit, never read os.Args or
 // os.Environ, and never write to os.Stdout; so a test runs them like any other function.
 //
-// The subpackages do the work: source reads and writes the CIB (the cluster's XML configuration and status), change
-// edits it, verify checks it, preview shows the effect of a change, and ra reads resource agents.
+// The packages in crm/admin do the work: source reads and writes the CIB (the cluster's XML configuration and status),
+// change edits it, verify checks it, and preview shows the effect of a change.
 package cli
 
 import (

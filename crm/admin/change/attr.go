@@ -17,10 +17,10 @@ type Attr struct {
 	ID      string // the ID of the nvpair; "" matches any
 	Name    string
 	Default string // the ID of the set for a new attribute, if Set is ""
-	Private bool   // keeps the change out of a set that other objects refer to
+	Private bool   // if true, a set that other objects share by id-ref is never edited
 
 	score  string       // the score for a new set
-	config *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known
+	config *cib.Element // the configuration, whose IDs a new nvpair must not reuse; nil if it is not known
 }
 
 // Found is an existing attribute: its set, its nvpair, and the nvpair's name and value.
@@ -102,18 +102,19 @@ func With(root, owner, changed *cib.Element) *cib.Element {
 	return replace(root, owner, changed)
 }
 
-// ResourceAttr selects an attribute of a resource.
+// ResourceAttr selects an attribute of the resource rsc. tag is that of its sets, such as meta_attributes.
 func ResourceAttr(tag, rsc, name string) Attr {
 	return Attr{Tag: tag, Name: name, Default: rsc + "-" + tag}
 }
 
-// Put sets an attribute of an owner in root so that it takes effect on node, which may be nil.
+// Put returns root with an attribute of owner set to value. It writes to the set in which the value takes effect on node (see
+// [Attr.Target]); node may be nil.
 func Put(root, owner *cib.Element, a Attr, value string, node effective.Attributes, now time.Time) *cib.Element {
 	changed, _, _ := Set(owner, a.Target(effective.Read(root, now), owner, node), value)
 	return With(root, owner, changed)
 }
 
-// SetResource sets an attribute of a resource.
+// SetResource is [Put] for an attribute of the resource rsc.
 func SetResource(root, rsc *cib.Element, tag, name, value string, now time.Time) *cib.Element {
 	return Put(root, rsc, ResourceAttr(tag, rsc.ID(), name), value, nil, now)
 }
@@ -149,7 +150,7 @@ func Tickets(root *cib.Element) (withTickets, tickets *cib.Element) {
 	return ensure(root, "status", "tickets")
 }
 
-// SetProperty sets a cluster property.
+// SetProperty is [Put] for a cluster property.
 func SetProperty(root *cib.Element, name, value string, now time.Time) *cib.Element {
 	root, section, a := Options(root, OptionSections["crm_config"], name)
 	return Put(root, section, a, value, nil, now)

@@ -4,6 +4,7 @@
 package change
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -12,6 +13,9 @@ import (
 
 // replace returns root with its descendant old, which is found by identity, replaced by e.
 func replace(root, old, e *cib.Element) *cib.Element {
+	if root == old {
+		return e
+	}
 	for path, x := range cib.Walk(root) {
 		if x == old {
 			return slices.Clone(path).Set(root, e)
@@ -27,30 +31,22 @@ func ensure(root *cib.Element, tags ...string) (*cib.Element, *cib.Element) {
 		c := e.Child(tag)
 		if c == nil {
 			c = cib.New(tag)
-			grown := e.Append(c)
-			root = replaceOrRoot(root, e, grown)
+			root = replace(root, e, e.Append(c))
 		}
 		e = c
 	}
 	return root, e
 }
 
-func replaceOrRoot(root, old, e *cib.Element) *cib.Element {
-	if root == old {
-		return e
-	}
-	return replace(root, old, e)
-}
-
 // resources yields every resource with its container (nil at the top level), each container before its members.
-func resources(root *cib.Element) func(yield func(e, in *cib.Element) bool) {
-	return func(yield func(e, in *cib.Element) bool) {
-		var walk func(e, in *cib.Element) bool
-		walk = func(e, in *cib.Element) bool {
+func resources(root *cib.Element) iter.Seq2[*cib.Element, *cib.Element] {
+	return func(yield func(e, container *cib.Element) bool) {
+		var walk func(e, container *cib.Element) bool
+		walk = func(e, container *cib.Element) bool {
 			if !cib.IsResource(e.Name()) {
 				return true
 			}
-			if !yield(e, in) {
+			if !yield(e, container) {
 				return false
 			}
 			for _, c := range e.Children() {
@@ -72,7 +68,7 @@ func resources(root *cib.Element) func(yield func(e, in *cib.Element) bool) {
 
 // Resource finds a configured resource and its container (nil at the top);
 // both are nil when there is none. An instance number after a colon is ignored.
-func Resource(root *cib.Element, id string) (e, in *cib.Element) {
+func Resource(root *cib.Element, id string) (e, parent *cib.Element) {
 	base, _, _ := strings.Cut(id, ":")
 	for _, wanted := range []string{id, base} {
 		for r, container := range resources(root) {

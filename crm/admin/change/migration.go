@@ -31,10 +31,11 @@ func property(root *cib.Element, name string) (section *cib.Element, a Attr) {
 }
 
 // CanAdoptServices reports whether the status in old describes services that still run: the other manager has left them
-// in maintenance mode, and the present cluster has no resources yet. In any other document the status is out of date.
-func CanAdoptServices(present, old *cib.Element, now time.Time) bool {
-	return len(Find(property(old, "dc-version"))) > 0 && effective.Read(old, now).Options().Maintenance() &&
-		len(present.Path("configuration", "resources").Children()) == 0
+// in maintenance mode, and the current cluster has no resources yet. In any other document the status is out of date.
+func CanAdoptServices(current, old *cib.Element, now time.Time) bool {
+	fromOtherManager := len(Find(property(old, "dc-version"))) > 0
+	return fromOtherManager && effective.Read(old, now).Options().Maintenance() &&
+		len(current.Path("configuration", "resources").Children()) == 0
 }
 
 // managerAttrs lists the transient attributes that concern the cluster manager, and not the services.
@@ -47,19 +48,20 @@ func WithAttributesOf(root, old *cib.Element) (*cib.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	for was := range command.RecordsIn(old) {
-		is := command.RecordOf(c, was.Name)
-		if !is.Online || !was.Online {
+	for oldNode := range command.RecordsIn(old) {
+		newNode := command.RecordOf(c, oldNode.Name)
+		if !newNode.Online || !oldNode.Online {
 			continue
 		}
-		attrs := &command.Attrs{Node: was.Name}
-		for name, value := range was.Attributes() {
-			if is.Attribute(name) == "" && !slices.Contains(managerAttrs, name) {
+		attrs := &command.Attrs{Node: oldNode.Name}
+		for name, value := range oldNode.Attributes() {
+			if newNode.Attribute(name) == "" && !slices.Contains(managerAttrs, name) {
 				attrs.Changes = append(attrs.Changes, command.AttrChange{Name: name, Value: value})
 			}
 		}
 		var reply command.Reply
-		if c, reply = command.Apply(c, command.Entry{Kind: command.KindAttrs, Attrs: attrs}); reply.Err() != nil {
+		c, reply = command.Apply(c, command.Entry{Kind: command.KindAttrs, Attrs: attrs})
+		if reply.Err() != nil {
 			return nil, reply.Err()
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // Location describes the constraint for a move or a ban.
 type Location struct {
 	Resource, Node string
-	// Promoted limits it to the promoted role.
+	// Promoted limits the constraint to the promoted role.
 	Promoted bool
-	// Until is when it ends by itself; zero is never.
+	// Until is when the constraint expires; zero means never.
 	Until time.Time
 }
 
@@ -59,34 +59,35 @@ func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element
 	))
 }
 
-// addConstraint adds e to the constraints. A move replaces the resource's last move, and a ban its ban from the same node.
+// addConstraint adds the constraint e. A new move replaces the resource's previous move, and a new ban replaces the resource's
+// previous ban from the same node.
 func addConstraint(root, e *cib.Element) *cib.Element {
 	root, section := ensure(root, "configuration", "constraints")
-	same := ClearFilter{Resource: e.Get("rsc"), kind: model.MovePrefix}
+	previous := ClearFilter{Resource: e.Get("rsc"), kind: model.MovePrefix}
 	if strings.HasPrefix(e.ID(), model.BanPrefix) {
-		same.kind, same.Node = model.BanPrefix, model.NodeOf(e)
+		previous.kind, previous.Node = model.BanPrefix, model.NodeOf(e)
 	}
-	at := section.IndexFunc(same.matches)
+	at := section.IndexFunc(previous.matches)
 	if at < 0 {
 		return replace(root, section, section.Append(WithFreeIDs(e, root.Child("configuration"))))
 	}
-	others := replace(root, section, section.RemoveChild(at)).Child("configuration")
-	return replace(root, section, section.ReplaceChild(at, WithFreeIDs(e, others)))
+	configWithoutPrevious := replace(root, section, section.RemoveChild(at)).Child("configuration")
+	return replace(root, section, section.ReplaceChild(at, WithFreeIDs(e, configWithoutPrevious)))
 }
 
 // ClearFilter selects the constraints that [Clear] removes.
 type ClearFilter struct {
 	Resource string
-	// Node, if not empty, limits it to constraints for this node.
+	// Node, if not empty, selects only constraints for this node.
 	Node string
-	// Promoted limits it to constraints for the promoted role.
+	// Promoted selects only constraints for the promoted role.
 	Promoted bool
 	// AnyPrefer selects the constraint of a move even if it is for another node than Node.
 	AnyPrefer bool
-	// Expired, if not nil, limits it to constraints with a rule for which the function returns true.
+	// Expired, if not nil, selects only constraints with a rule for which the function returns true.
 	Expired func(rule *cib.Element) bool
 
-	kind string // model.MovePrefix or model.BanPrefix for only those constraints
+	kind string // the ID prefix to select, model.MovePrefix or model.BanPrefix; "" selects both
 }
 
 // Clear removes the selected constraints of move and ban, and returns their IDs.
@@ -113,8 +114,8 @@ func (c ClearFilter) matches(e *cib.Element) bool {
 	if !model.ByHand(e) || e.Get("rsc") != c.Resource || !strings.HasPrefix(e.ID(), c.kind) {
 		return false
 	}
-	prefer := strings.HasPrefix(e.ID(), model.MovePrefix)
-	if c.Node != "" && !(prefer && c.AnyPrefer) && model.NodeOf(e) != c.Node {
+	matchesAnyNode := c.Node == "" || c.AnyPrefer && strings.HasPrefix(e.ID(), model.MovePrefix)
+	if !matchesAnyNode && model.NodeOf(e) != c.Node {
 		return false
 	}
 	if c.Promoted && effective.ParseRole(e.Get("role")) != effective.RolePromoted {

@@ -15,6 +15,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file validates a request to move or ban a resource against the cluster's status, and adds the location constraints.
+
 // Relocation is a request to move or ban a resource.
 type Relocation struct {
 	Resource string
@@ -51,23 +53,24 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if !ok {
 		return root, out, exit.Errorf(exit.NoSuch, "Node '%s' not found", r.Node)
 	}
-	at := activeNodes(s, rsc, false)
+	currentNodes := activeNodes(s, rsc, false)
 	promotedAt := activeNodes(s, rsc, true)
 	if rsc.Promotable && !out.Promoted && len(promotedAt) == 1 {
-		at = promotedAt
+		currentNodes = promotedAt
 	}
-	if len(at) == 1 && at[0] == node.Index && !r.Force && !isMigrating(s, rsc) {
+	if len(currentNodes) == 1 && currentNodes[0] == node.Index && !r.Force && !isMigrating(s, rsc) {
 		return root, out, exit.Errorf(exit.Exists, "%s is already on %s", r.Resource, node.Name)
 	}
-	check, follows := catalog.Followed(catalog.PrimaryChecks(s), s.Resources[s.Top(rsc.Index)].ID)
-	if follows && !check.PassesOn(node.Name) {
+	// A resource that follows a database's primary can only run on the node where the check for the primary passes.
+	check, followsPrimary := catalog.Followed(catalog.PrimaryChecks(s), s.Resources[s.Top(rsc.Index)].ID)
+	if followsPrimary && !check.PassesOn(node.Name) {
 		return root, out, exit.Errorf(exit.Unsatisfied, "%s follows a primary, and %s is not the primary; "+
 			"use the server's own switchover", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, ClearFilter{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
-	if r.Force && len(at) == 1 && at[0] != node.Index {
-		root = out.ban(root, s.Nodes[at[0]].Name)
+	if r.Force && len(currentNodes) == 1 && currentNodes[0] != node.Index {
+		root = out.ban(root, s.Nodes[currentNodes[0]].Name)
 	}
 	out.Blockers = blockingBans(effective.Read(root, now), rsc.BaseID, node.Name)
 	return root, out, nil
@@ -104,16 +107,16 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 		return root, out, err
 	}
 	if r.Node == "" {
-		at := activeNodes(s, rsc, false)
-		if rsc.Promotable && len(at) != 1 {
+		currentNodes := activeNodes(s, rsc, false)
+		if rsc.Promotable && len(currentNodes) != 1 {
 			if promoted := activeNodes(s, rsc, true); len(promoted) == 1 {
-				at = promoted
+				currentNodes = promoted
 			}
 		}
-		if len(at) != 1 {
-			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes; specify the node to move it away from", r.Resource, len(at))
+		if len(currentNodes) != 1 {
+			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes; specify the node to move it away from", r.Resource, len(currentNodes))
 		}
-		r.Node = s.Nodes[at[0]].Name
+		r.Node = s.Nodes[currentNodes[0]].Name
 	} else if _, ok := s.Node(r.Node); !ok {
 		return root, out, exit.Errorf(exit.NoSuch, "Node '%s' not found", r.Node)
 	}
@@ -123,9 +126,9 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 
 func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
 	root = Ban(root, Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until})
-	made := ManualConstraints(root, r.Resource)
-	at := slices.IndexFunc(made, ClearFilter{Resource: r.Resource, Node: node, kind: model.BanPrefix}.matches)
-	r.Banned, r.BanID = node, made[at].ID()
+	constraints := ManualConstraints(root, r.Resource)
+	at := slices.IndexFunc(constraints, ClearFilter{Resource: r.Resource, Node: node, kind: model.BanPrefix}.matches)
+	r.Banned, r.BanID = node, constraints[at].ID()
 	return root
 }
 
@@ -162,8 +165,7 @@ func lifetimeEnd(text string, now time.Time) (time.Time, error) {
 	return d.AddTo(now), err
 }
 
-// FindResource finds a resource by its configured ID or an instance ID. For a cloned resource it returns the first
-// instance.
+// FindResource finds a resource by its configured ID or an instance ID. For a cloned resource it returns the first instance.
 func FindResource(s *status.Status, id string) *status.Resource {
 	if r, ok := s.Resource(id); ok {
 		return r

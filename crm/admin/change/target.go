@@ -42,24 +42,24 @@ func (a Attr) mustAvoid(v *effective.View, set *cib.Element) bool {
 // edited, because other objects share it. A set or nvpair that the caller has named is kept.
 func (a Attr) Target(v *effective.View, owner *cib.Element, node effective.Attributes) Attr {
 	a.config = v.Config.Source
-	if at, own := a.InForce(v, owner, node); own || a.Set != "" || a.ID != "" {
-		return at
+	if inForce, isOwn := a.InForce(v, owner, node); isOwn || a.Set != "" || a.ID != "" {
+		return inForce
 	}
-	at := a
+	target := a
 	current, _ := v.Origin(owner, a.Tag, a.Name, node)
 	if current != nil && score.ParseOr(current.Get("score"), 0) > 0 {
-		at.score = current.Get("score") // of equal scores the later set wins
+		target.score = current.Get("score") // enough to override current: if scores are equal, the later set wins
 	}
 	// Try the default ID, then with "-1" appended, until it is unused or names a set in which the value would win.
-	for at.Set = a.Default; ; at.Set += "-1" {
-		set := owner.Find(at.Set)
-		if set == nil && cib.FindID(v.Config.Source, at.Set) == nil {
-			return at
+	for target.Set = a.Default; ; target.Set += "-1" {
+		set := owner.Find(target.Set)
+		if set == nil && cib.FindID(v.Config.Source, target.Set) == nil {
+			return target
 		}
 		if set != nil && set.Name() == a.Tag && set.Child("rule") == nil {
-			trial, _, _ := Set(owner, at, "any value")
-			if winner, own := a.InForce(v, trial, node); own && winner.Set == at.Set {
-				return at
+			trial, _, _ := Set(owner, target, "any value")
+			if winner, isOwn := a.InForce(v, trial, node); isOwn && winner.Set == target.Set {
+				return target
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func changes(root *cib.Element, now time.Time) []string {
 		if c.Detail != "" {
 			line += " ( " + c.Detail + " )"
 		}
-		if c.Reason != "" && !c.Unplaced { // every stop has that reason, even a requested one
+		if c.Reason != "" && !c.Unplaced { // an unplaced resource always has the same reason, even if the user stopped it
 			line += " due to " + c.Reason
 		}
 		if c.Blocked {

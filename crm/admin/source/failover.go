@@ -12,12 +12,12 @@ import (
 	"systole/crm/status"
 )
 
-// Failover returns what would happen to each service if its node failed, given the open problems. For a file it is
-// computed here. It is empty for a daemon of an earlier release, whose failover rules differ.
+// Failover predicts what would happen to each service if its node failed, given the cluster's open problems. The daemon computes
+// the forecast; for a file, this process does. It is empty if the daemon is of an earlier release, whose failover rules differ.
 func (s *Source) Failover(ctx context.Context, open []problem.Problem) (forecast.Forecast, error) {
 	if s.client != nil {
 		f, err := s.client.Failover(ctx, false)
-		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeSoftware {
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeSoftware { // the daemon does not know the request
 			return forecast.Forecast{}, nil
 		}
 		return f.Given(open), WithExitCode(err)

@@ -50,7 +50,7 @@ func ParsePlain(path string) *cib.Element {
 
 // ReadAll reads and decompresses a document, and converts it to UTF-8 with Unix line endings.
 func ReadAll(r io.Reader) ([]byte, error) {
-	packed, err := readAll(r)
+	packed, err := readUpToLimit(r)
 	if err != nil {
 		return nil, exit.With(exit.NoInput, err)
 	}
@@ -63,17 +63,17 @@ func ReadAll(r io.Reader) ([]byte, error) {
 			return nil, exit.With(exit.DataErr, err)
 		}
 	default:
-		return limited(packed)
+		return checkAndNormalize(packed)
 	}
 	doc, err := io.ReadAll(io.LimitReader(unpacked, cib.DefaultMaxBytes+1))
 	if err != nil {
 		return nil, exit.With(exit.DataErr, err)
 	}
-	return limited(doc)
+	return checkAndNormalize(doc)
 }
 
-// readAll reads at most one byte more than the size limit. For a regular file it preallocates the buffer, to avoid copying.
-func readAll(r io.Reader) ([]byte, error) {
+// readUpToLimit reads at most one byte more than the size limit. For a regular file it preallocates the buffer, to avoid copying.
+func readUpToLimit(r io.Reader) ([]byte, error) {
 	b := new(bytes.Buffer)
 	if f, ok := r.(*os.File); ok {
 		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() {
@@ -84,7 +84,7 @@ func readAll(r io.Reader) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-func limited(doc []byte) ([]byte, error) {
+func checkAndNormalize(doc []byte) ([]byte, error) {
 	if len(doc) > cib.DefaultMaxBytes {
 		return nil, exit.Errorf(exit.DataErr, "the document is larger than %d MiB", cib.DefaultMaxBytes>>20)
 	}

@@ -27,10 +27,10 @@ func checkMemory(size int) error {
 	if _, err := fmt.Sscan(string(statm), &pages); err != nil {
 		return nil
 	}
-	return fits(uint64(size), pages*uint64(os.Getpagesize()), limit.Cur)
+	return checkFits(uint64(size), pages*uint64(os.Getpagesize()), limit.Cur)
 }
 
-func fits(size, used, limit uint64) error {
+func checkFits(size, used, limit uint64) error {
 	need := size * memoryPerByte
 	if used+need <= limit {
 		return nil

@@ -13,7 +13,7 @@ func TestMemory(t *testing.T) {
 		{10, 1600 * mib, 1500 * mib, "reading this 0 MiB document needs about 0 MiB of memory, which exceeds this process's limit; raise ulimit -v by 101 MiB"},
 	} {
 		got := ""
-		if err := fits(tt.size, tt.used, tt.limit); err != nil {
+		if err := checkFits(tt.size, tt.used, tt.limit); err != nil {
 			got = err.Error()
 		}
 		if got != tt.want {

@@ -11,12 +11,14 @@ import (
 	"systole/crm/view/health"
 )
 
-// Problems returns what is wrong, the worst first. For a file, and for a daemon of an earlier release, these are the problems
-// that the CIB alone shows.
+// Problems returns the cluster's problems, the worst first. It asks the daemon. For a file, or if the daemon is too old to know
+// the request, it returns only the problems that can be derived from the CIB.
 func (s *Source) Problems(ctx context.Context) ([]problem.Problem, error) {
 	if s.client != nil {
 		all, err := s.client.Problems(ctx)
-		if e, refused := errors.AsType[*api.Error](err); !refused || e.Code != api.CodeSoftware {
+		e, isAPIError := errors.AsType[*api.Error](err)
+		isOldDaemon := isAPIError && e.Code == api.CodeSoftware
+		if !isOldDaemon {
 			return all, WithExitCode(err)
 		}
 	}

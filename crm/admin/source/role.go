@@ -54,8 +54,9 @@ func (s *Source) readable(c *cib.CIB) (*cib.CIB, error) {
 	return cib.FromRoot(view.Shown())
 }
 
-// permitted applies ops to the user's view, checks that the ACLs allow the result, and returns it as a patch for whole.
-func (s *Source) permitted(whole *cib.CIB, ops []cib.Op) ([]cib.Op, error) {
+// applyACLs checks ops against the user's ACLs. It applies them to the part of the CIB that the user may read, and returns the
+// allowed result as a patch for the whole CIB. For a user with full access it returns ops unchanged.
+func (s *Source) applyACLs(whole *cib.CIB, ops []cib.Op) ([]cib.Op, error) {
 	view, err := s.aclView(whole)
 	if err != nil || view == nil || view.Writes() && view.Reads() {
 		return ops, err

@@ -25,7 +25,7 @@ type Source struct {
 	client     *api.Client // nil unless live
 	user       string
 	enforceACL bool // the user was named explicitly, so the ACLs of a file apply
-	configOnly bool // see Configuration
+	configOnly bool // Read skips the status section of the live cluster
 }
 
 // Open finds the CIB the environment names. Nothing is read or dialled yet.
@@ -58,7 +58,7 @@ func At(p Place, env func(string) string) *Source {
 	return s
 }
 
-// Place is where the CIB is.
+// Place returns where the CIB is.
 func (s *Source) Place() Place { return s.place }
 
 // Live reports whether this is the running cluster.
@@ -67,7 +67,7 @@ func (s *Source) Live() bool { return s.client != nil }
 // Client returns the client for the daemon's API, or an error if the CIB is a file or a shadow.
 func (s *Source) Client() (*api.Client, error) {
 	if s.client == nil {
-		return nil, exit.Errorf(exit.Disconnect, "this command needs the running cluster, but %s is set to %s; unset that variable", s.variable(), s.place.Path)
+		return nil, exit.Errorf(exit.Disconnect, "this command needs the running cluster, but %s is set to %s; unset that variable", s.envVariable(), s.place.Path)
 	}
 	return s.client, nil
 }
@@ -79,7 +79,7 @@ func (s *Source) PairWaits(ctx context.Context) bool {
 	return waits
 }
 
-// WaitingPair is [Source.PairWaits] with the daemon's status.
+// WaitingPair returns the daemon's status, and the result of [Source.PairWaits].
 func (s *Source) WaitingPair(ctx context.Context) (api.Status, bool) {
 	if s.client == nil {
 		return api.Status{}, false
@@ -88,7 +88,7 @@ func (s *Source) WaitingPair(ctx context.Context) (api.Status, bool) {
 	return st, err == nil && st.Pair != nil && pair.Waits(st.Pair.State)
 }
 
-func (s *Source) variable() string {
+func (s *Source) envVariable() string {
 	if s.place.Kind == Shadow {
 		return "CIB_shadow"
 	}
@@ -192,9 +192,8 @@ func (s *Source) Upgrade(ctx context.Context, c Change) (before, after *cib.CIB,
 // Change is one change of the CIB: all operations or none.
 type Change struct {
 	Ops []cib.Op
-	// Expect, if not nil, is the version that was read; the change is refused
-	// (status 103) when the configuration has another by now. num_updates does
-	// not count: the status may move on.
+	// Expect, if not nil, is the version that the caller read. The change is refused (status 103) if the configuration has
+	// changed since then. A change of only the status section (num_updates) is no conflict.
 	Expect *cib.Version
 	// Client names the program, Comment says why; both go to the history.
 	Client, Comment string
@@ -241,7 +240,7 @@ func (s *Source) writeFile(c Change) (version, output string, err error) {
 
 // writeOver applies the change to before, which is the file's content, and writes the result to the file.
 func (s *Source) writeOver(before *cib.CIB, c Change) (version, output string, err error) {
-	ops, err := s.permitted(before, c.Ops)
+	ops, err := s.applyACLs(before, c.Ops)
 	if err != nil {
 		return "", "", err
 	}

@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// abilities reports settings that an agent's class cannot support: only OCF agents can promote, notify or migrate.
-func (c *checker) abilities() {
+// checkAgentClasses reports settings that an agent's class cannot support: only OCF agents can promote, notify or migrate.
+func (c *checker) checkAgentClasses() {
 	for _, r := range c.view.Resources() {
 		meta := c.view.Meta(r)
 		if r.Kind == model.Clone {
@@ -39,7 +39,7 @@ func (c *checker) instances(r effective.Resource, meta map[string]string) {
 	clone := effective.ReadClone(r.Resource, meta, len(c.nodes))
 	fails := Finding{Severity: cib.Warning, Object: r.ID, Fails: true}
 	switch {
-	case clone.Unique:
+	case clone.Unique: // the agent can distinguish instances, so any number of them works
 	case cib.True(meta["globally-unique"]):
 		c.addFinding(fails, "globally-unique=true is ignored, because an init script or a systemd unit cannot distinguish between instances: choose an OCF agent, or delete the attribute")
 	case clone.NodeMax > 1:

@@ -37,10 +37,7 @@ func (c *checker) alerts(ctx context.Context, agents Agents) {
 		if agents.Elsewhere(ctx, resources.AgentID{Class: "alert", Type: t.Path}) {
 			severity = cib.Warning
 		}
-		before := len(c.found)
-		c.add(severity, t.Alert, "%s does not exist on this node; install it on every node, or correct the path", t.Path)
-		for i := range c.found[before:] {
-			c.found[before+i].Agent = true
-		}
+		c.addFinding(Finding{Severity: severity, Object: t.Alert, Agent: true},
+			"%s does not exist on this node; install it on every node, or correct the path", t.Path)
 	}
 }

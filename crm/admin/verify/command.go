@@ -23,8 +23,8 @@ func commandParameters(agent string) []string {
 	return nil
 }
 
-// commands reports shell syntax in a resource's commands. A command that cannot work blocks a commit that adds it; the
-// agents still accept it, because earlier releases stored such commands. Other shell syntax is only a warning.
+// commands reports shell syntax in a resource's commands. If a command cannot work without a shell, a commit that adds it is
+// refused. (The agents still accept such commands, because earlier releases stored them.) Other shell syntax is only a warning.
 func (c *checker) commands(r effective.Resource) {
 	if r.Agent().Provider != "systole" {
 		return
@@ -50,9 +50,9 @@ func Command(command string) error {
 		ownVariable   = `\$\{?(SYSTOLE|OCF)_`
 		shell         = `[/\s](ba|da|k|z)?sh\s`
 	)
-	bare := withoutQuoted(command)
-	lacksExpansion := matches(ownVariable, command) && !matches(shell, bare)
-	if matches(secondCommand, bare) || lacksExpansion {
+	unquoted := withoutQuoted(command)
+	lacksExpansion := matches(ownVariable, command) && !matches(shell, unquoted)
+	if matches(secondCommand, unquoted) || lacksExpansion {
 		return errNoShell
 	}
 	return nil
@@ -64,8 +64,8 @@ func hasShellSyntax(command string) bool {
 		operator  = `(^|\s)(\d?[<>]|[|&;])|[|&;](\s|$)`
 		expansion = "\\$[A-Za-z_{(]|`"
 	)
-	bare := withoutQuoted(command)
-	return matches(operator, bare) || matches(expansion, bare)
+	unquoted := withoutQuoted(command)
+	return matches(operator, unquoted) || matches(expansion, unquoted)
 }
 
 func withoutQuoted(command string) string {

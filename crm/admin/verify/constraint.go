@@ -15,7 +15,8 @@ import (
 
 // This file checks constraints, cluster properties, and that fencing has a device.
 
-// constraints checks that everything a constraint or tag names is there.
+// constraints checks that the resources, nodes and devices named by constraints, ACLs and fencing levels exist. It also warns of
+// constraints that have no effect.
 func (c *checker) constraints() {
 	for _, e := range children(c.conf.Child("constraints")) {
 		for _, attr := range []string{"rsc", "with-rsc", "first", "then"} {
@@ -31,8 +32,8 @@ func (c *checker) constraints() {
 		if n, ok := e.Lookup("node"); ok && !c.nodes[n] {
 			c.add(cib.Warning, e.ID(), "there is no node %q%s", n, didYouMean(n, c.nodes))
 		}
-		for set := range e.Each("rule") {
-			for x := range set.Each("expression") {
+		for rule := range e.Each("rule") {
+			for x := range rule.Each("expression") {
 				if n := x.Get("value"); x.Get("attribute") == "#uname" && x.Get("operation") == "eq" && !c.nodes[n] {
 					c.add(cib.Warning, e.ID(), "there is no node %q%s", n, didYouMean(n, c.nodes))
 				}
@@ -110,10 +111,10 @@ func (c *checker) property(nv *cib.Element) {
 	name, value := nv.Get("name"), nv.Get("value")
 	p, ok := options.Property(name)
 	if !ok {
-		switch n := clitext.Nearest(name, options.Properties()); {
+		switch nearest := clitext.Nearest(name, options.Properties()); {
 		case slices.Contains(internalProperties, name) || name == "":
-		case n != "":
-			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, n)
+		case nearest != "":
+			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, nearest)
 		default:
 			c.add(cib.Warning, "property", "%q is not a known cluster property and has no effect (to store a custom value, put it in a separate property set: property SET-ID: %s=…)", name, name)
 		}
@@ -125,17 +126,18 @@ func (c *checker) property(nv *cib.Element) {
 	}
 }
 
-// fencing warns of a cluster that must fence and cannot.
+// fencing warns if fencing is enabled but neither a device nor a watchdog can fence, because then no resource is started.
 func (c *checker) fencing() {
-	device, service := false, false
+	hasDevice, hasService := false, false
 	for _, r := range c.view.Resources() {
-		device = device || r.Class == "stonith"
-		service = service || r.Kind == model.Primitive && r.Class != "stonith"
+		hasDevice = hasDevice || r.Class == "stonith"
+		hasService = hasService || r.Kind == model.Primitive && r.Class != "stonith"
 	}
 	o := options.Read(c.conf, time.Now())
 	byWatchdog := o.ReliesOnWatchdog()
 	switch {
-	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
+	case !hasService || hasDevice || !o.Fencing(): // no device is missing
+	case byWatchdog && o.Truth("have-watchdog"): // the watchdog replaces a device
 	case byWatchdog && c.pairNodes() != nil:
 		c.addFailoverWarning(true, "no resource will be started: there is no fence device, and two nodes cannot rely on stonith-watchdog-timeout; "+
 			"add a device or a witness (crm cluster fencing setup)")

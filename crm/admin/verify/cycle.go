@@ -28,7 +28,8 @@ type orders map[step][]edge
 
 func (o orders) add(from, to step, why string) { o[from] = append(o[from], edge{to, why}) }
 
-// cycles reports cycles. One that includes an optional order is only a warning: it matters only if all have to start.
+// cycles reports cycles among the order constraints. A cycle of mandatory orders is an error. A cycle that includes an optional
+// order is a warning, because it blocks the resources only if they all have to start at the same time.
 func (c *checker) cycles() {
 	before := len(c.found)
 	c.orders("Mandatory").report(c, cib.Error, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints")
@@ -125,7 +126,7 @@ func (c *checker) addConstraintEdges(g orders, e *cib.Element) {
 				link(b, beforeAction, m, action)
 			}
 		}
-		if set.Get("require-all") != "false" { // one of many is not a hard dependency on each
+		if set.Get("require-all") != "false" { // with require-all=false, the next set depends on no particular member
 			before, beforeAction = last, action
 		} else {
 			before = nil
@@ -147,19 +148,20 @@ func (c *checker) expand(name string) (ids []string) {
 // report searches the graph, and adds a finding for each edge that closes a cycle.
 func (g orders) report(c *checker, severity cib.Severity, format string) {
 	const (
-		open = iota + 1
+		unvisited = iota
+		onPath
 		done
 	)
 	state := map[step]int{}
 	var path []edge
 	var visit func(s step)
 	visit = func(s step) {
-		state[s] = open
+		state[s] = onPath
 		for _, e := range g[s] {
 			switch state[e.to] {
-			case open:
+			case onPath:
 				c.cycle(append(slices.Clone(path), e), severity, format)
-			case 0:
+			case unvisited:
 				path = append(path, e)
 				visit(e.to)
 				path = path[:len(path)-1]
@@ -169,7 +171,7 @@ func (g orders) report(c *checker, severity cib.Severity, format string) {
 	}
 	for _, e := range c.order { // in document order, so that the report is always the same
 		for _, action := range []string{"start", "promote"} {
-			if s := (step{e.ID(), action, false}); state[s] == 0 {
+			if s := (step{e.ID(), action, false}); state[s] == unvisited {
 				path = nil
 				visit(s)
 			}
@@ -198,7 +200,7 @@ func (c *checker) cycle(path []edge, severity cib.Severity, format string) {
 	}
 	var constraints []string
 	for _, w := range why {
-		if !strings.Contains(w, " ") {
+		if !strings.Contains(w, " ") { // a constraint's ID, and not a text such as "group web"
 			constraints = append(constraints, w)
 			c.reported[w] = c.reported[w] || severity == cib.Error
 		}

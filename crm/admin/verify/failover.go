@@ -21,11 +21,13 @@ func Failover(root *cib.Element) []Finding {
 	return c.found
 }
 
-// addFailoverWarning adds a warning about the cluster options. foreign is true if Pacemaker would fail over.
+// addFailoverWarning adds a warning about the cluster options. foreign is true if the same options would fail over under
+// Pacemaker.
 func (c *checker) addFailoverWarning(foreign bool, format string, args ...any) {
 	c.addFinding(Finding{Severity: cib.Warning, Object: "property", Foreign: foreign, Rank: AboutFailover}, format, args...)
 }
 
+// failover warns of the quorum policy and the missing fence devices that would block a failover.
 func (c *checker) failover() {
 	services := c.services()
 	o := c.view.Options()
@@ -34,7 +36,7 @@ func (c *checker) failover() {
 	}
 	for _, cause := range forecast.Blockers(c.view, fencing.Ways) {
 		switch {
-		case cause.Reason == forecast.Policy && cause.Subject == o.NoQuorumPolicy(): // and not that of maintenance mode
+		case cause.Reason == forecast.Policy && cause.Subject == o.NoQuorumPolicy(): // no-quorum-policy is the cause, not maintenance mode
 			c.addFailoverWarning(true, "%s would not fail over: %v. %s", forecast.Some(services), cause, cause.Remedy())
 		case cause.Reason == forecast.NoDevice && cause.Node != "" && !o.Maintenance() && !c.lacksPowerDevice(cause.Node):
 			c.addFailoverWarning(false, `%v, so a failover from that node waits for "stonith_admin --confirm". %s`, cause, cause.Remedy())
@@ -57,6 +59,7 @@ func (c *checker) services() (names []string) {
 
 func isService(r effective.Resource) bool { return r.Kind == model.Primitive && r.Class != "stonith" }
 
+// takesOnlyAddresses reports whether this is a two-node cluster without fencing, whose survivor takes over only IP addresses.
 func (c *checker) takesOnlyAddresses() bool {
 	s := pair.Read(c.view.Options())
 	return c.pairNodes() != nil && s.Takeover == pair.Addresses && !s.Fencing

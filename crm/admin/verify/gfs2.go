@@ -11,11 +11,11 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file checks what the cluster file system GFS2 needs: fencing, and its lock manager controld. See
-// docs/operating/gfs2.md.
+// This file checks what the cluster file system GFS2 needs: fencing, and its lock manager controld. See docs/operating/gfs2.md.
 
 func isControld(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
 
+// needsOfGFS2 checks that a controld resource has usable fencing, and that a GFS2 file system starts after a controld.
 func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if isControld(r) {
 		o := options.Read(c.conf, time.Now())
@@ -28,16 +28,16 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if !slices.Contains(fstypes, "gfs2") {
 		return
 	}
-	after, g := map[step]bool{}, c.orders("Mandatory")
+	afterControld, g := map[step]bool{}, c.orders("Mandatory")
 	for _, other := range c.view.Resources() {
 		if isControld(other) {
-			g.reach(step{other.ID, "start", true}, after)
+			g.reach(step{other.ID, "start", true}, afterControld)
 		}
 	}
 	switch {
-	case len(after) == 0:
+	case len(afterControld) == 0:
 		c.unsupported(r.ID, "this GFS2 file system has no lock manager (dlm.service needs Corosync and cannot be used): add a clone of ocf:systole:controld, and order the file system after that clone")
-	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
+	case !afterControld[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
 		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order constraint and a colocation constraint, or put controld and the file system into one group")
 	}
 }

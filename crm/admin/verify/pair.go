@@ -50,20 +50,20 @@ func (c *checker) pair() {
 	}
 }
 
-// takeoverDeadline warns of a deadline that the pair would not keep.
+// takeoverDeadline warns if the option takeover-deadline has no effect, or is shorter than the time that the survivor must wait.
 func (c *checker) takeoverDeadline(o options.Options) {
-	asked, kept := o.TakeoverDeadline(), pair.ReadBudget(lease.Default(), o).Wait
+	configured, actualWait := o.TakeoverDeadline(), pair.ReadBudget(lease.Default(), o).Wait
 	switch {
-	case asked == 0:
-	case kept == 0:
+	case configured == 0:
+	case actualWait == 0:
 		c.addFailoverWarning(false, "takeover-deadline has no effect without two-node-takeover=everything; remove it")
-	case kept > asked:
+	case actualWait > configured:
 		c.addFailoverWarning(false, "takeover-deadline=%v leaves an isolated node no time to stop its resources, so the pair waits longer; set at least %v",
-			asked, pair.WholeSeconds(kept))
+			configured, pair.WholeSeconds(actualWait))
 	}
 }
 
-// sharedData warns where shared-data is ignored.
+// sharedData warns of each resource whose meta attribute shared-data is invalid, or is overruled by what is known of its agent.
 func (c *checker) sharedData() {
 	for _, r := range c.view.Resources() {
 		text, given := c.view.Meta(r)["shared-data"]
@@ -97,27 +97,27 @@ func (c *checker) pairNodes() []string { return pair.MachinesIn(c.root, time.Now
 func (c *checker) lacksPowerDevice(node string) bool {
 	o := c.view.Options()
 	nodes := c.pairNodes()
-	all := fencing.Read(c.view, node, nodes)
-	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // checker.fencing reports a total lack
-	return slices.Contains(nodes, node) && meant && !all.CutsPower()
+	methods := fencing.Read(c.view, node, nodes)
+	isConfigured := len(methods.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // if not, checker.fencing warns
+	return slices.Contains(nodes, node) && isConfigured && !methods.CutsPower()
 }
 
 // tieBreaker checks a host that the nodes ping to test their network. An invalid address is an error, because the pair
 // would never fence. A loopback or virtual IP is a warning, because its answer proves nothing.
 func (c *checker) tieBreaker(host string) {
 	addr, err := netip.ParseAddr(host)
-	ours := func(r effective.Resource) bool {
+	isThisVirtualIP := func(r effective.Resource) bool {
 		if r.Kind != model.Primitive || risk.Of(r.Agent()) != risk.Address {
 			return false
 		}
-		ip, _ := netip.ParseAddr(c.view.Params(r, nil)["ip"]) // one that is not valid equals no tie-breaker
+		ip, _ := netip.ParseAddr(c.view.Params(r, nil)["ip"]) // an invalid address matches nothing
 		return ip == addr
 	}
 	switch {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
 		c.addFinding(Finding{Severity: cib.Error, Object: "property", Rank: AboutFailover},
 			"two-node-tiebreaker: %q is not the IP address of a host; specify a space-separated list of addresses (for example, the gateway's address)", host)
-	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
+	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), isThisVirtualIP):
 		c.addFailoverWarning(false, "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
 	}
 }

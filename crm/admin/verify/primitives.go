@@ -14,6 +14,8 @@ import (
 	"systole/resources"
 )
 
+// This file lists the primitives of a configuration for other packages, and checks for missing fencing and for size limits.
+
 // Primitive is a resource with the values that its agent would receive.
 type Primitive struct {
 	ID     string
@@ -35,12 +37,12 @@ func Primitives(root *cib.Element) (out []Primitive) {
 }
 
 // InUse reports whether a cluster has services, and whether it has fence devices.
-func InUse(root *cib.Element) (runs, fences bool) {
+func InUse(root *cib.Element) (hasServices, hasDevices bool) {
 	for _, p := range Primitives(root) {
 		device := p.Agent.Class == resources.ClassStonith
-		runs, fences = runs || !device, fences || device
+		hasServices, hasDevices = hasServices || !device, hasDevices || device
 	}
-	return runs, fences
+	return hasServices, hasDevices
 }
 
 func lacksTemplate(v *effective.View, r effective.Resource) bool {
@@ -81,9 +83,9 @@ func (c *checker) unfenced() {
 	if u.Accepted != "" {
 		c.add(cib.Warning, "property", "%s", display.Danger(c.conf, time.Now()))
 	}
-	staysBehind := c.takesOnlyAddresses()
-	isRiskNamed := u.Accepted != ""
-	if staysBehind || isRiskNamed {
+	// u.Unknown lists the resources that may or may not write shared data. They need no warning if only addresses are taken
+	// over, or if the administrator has accepted the risk (u.Accepted), which the warning above covers.
+	if c.takesOnlyAddresses() || u.Accepted != "" {
 		u.Unknown = nil
 	}
 	for _, id := range u.Unknown {
@@ -95,7 +97,7 @@ func (c *checker) unfenced() {
 	}
 }
 
-// sizes reports each size limit of package bounds that the configuration exceeds.
+// sizes reports each size limit of package sizelimit that the configuration exceeds.
 func (c *checker) sizes() {
 	err := sizelimit.Check(cib.New("cib"), c.root)
 	if all, ok := err.(interface{ Unwrap() []error }); ok {

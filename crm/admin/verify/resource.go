@@ -22,7 +22,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 	c.attributes("rsc_defaults", "meta attribute", c.view.Config.ResourceDefaults, options.MetaAttributes())
 	c.attributes("op_defaults", "operation attribute", c.view.Config.OpDefaults, options.OperationAttributes())
 	for _, e := range c.order {
-		r, understood := c.view.Resource(e.ID()) // the document's own validation reports the others
+		r, understood := c.view.Resource(e.ID()) // schema validation reports a resource that is not understood
 		if understood {
 			c.attributes(e.ID(), "meta attribute", r.Meta, options.MetaAttributes())
 			c.sameFiles(r)
@@ -87,7 +87,7 @@ func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Ag
 	if agents == nil {
 		return
 	}
-	defer func(first int) {
+	defer func(first int) { // all findings from here on depend on the installed agents
 		for i := range c.found[first:] {
 			c.found[first+i].Agent = true
 		}
@@ -120,8 +120,8 @@ func (c *checker) builtinReplacement(r effective.Resource, m *resources.Metadata
 	}
 }
 
-// unknownNamed limits how many unknown parameters of one resource are listed. More than that usually have one cause.
-const unknownNamed = 10
+// maxUnknownListed limits how many unknown parameters of one resource are listed. More than that usually have one cause.
+const maxUnknownListed = 10
 
 // parameters checks names, presence and values of parameters.
 func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
@@ -148,7 +148,8 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			if own[name] == nil { // a group's parameter may be meant for another member
 				continue
 			}
-			if unknown++; unknown > unknownNamed {
+			unknown++
+			if unknown > maxUnknownListed {
 				continue
 			}
 			if near := clitext.Nearest(name, slices.Collect(maps.Keys(known))); near != "" {
@@ -164,13 +165,13 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			}
 		}
 	}
-	if more := unknown - unknownNamed; more > 0 {
+	if more := unknown - maxUnknownListed; more > 0 {
 		c.add(cib.Error, r.ID, "%d more parameters are not recognised by %s; crm ra info %s lists the valid ones", more, id, id)
 	}
 	for _, p := range m.Parameters { // a renamed parameter counts as given under either name
-		_, now := given[p.Name]
-		_, before := given[p.Replaces]
-		if p.Replaces != "" && (now || before) {
+		_, hasNewName := given[p.Name]
+		_, hasOldName := given[p.Replaces]
+		if p.Replaces != "" && (hasNewName || hasOldName) {
 			given[p.Name], given[p.Replaces] = nil, nil
 		}
 	}
@@ -206,7 +207,8 @@ func (c *checker) operations(r effective.Resource) {
 func (c *checker) unsupportedOperations(r effective.Resource, m *resources.Metadata) {
 	for _, op := range r.Ops {
 		name := op.Name
-		if own := r.Agent().Class == resources.ClassStonith && (name == "start" || name == "stop"); !own && !m.Offers(name) && name != "" {
+		runByCluster := r.Agent().Class == resources.ClassStonith && (name == "start" || name == "stop")
+		if !runByCluster && !m.Offers(name) && name != "" {
 			c.add(cib.Warning, r.ID, "op %s: the agent has no such action", name)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"systole/crm/rules"
 )
 
-// This file warns of rules that cannot be read, or can never match. Stored configurations have such rules, so none is refused.
+// This file warns of rules that cannot be read, or can never match. They are never errors, because existing configurations
+// contain them.
 
 // rules checks all rules below e. owner is the object to name in a finding.
 func (c *checker) rules(e, owner *cib.Element) {
@@ -47,8 +48,8 @@ func (c *checker) rule(rule, owner *cib.Element) {
 // namesUnknownNode reports whether e compares #uname with a name that no node has. It is false with fewer than two
 // nodes, because such a cluster is still being set up.
 func (c *checker) namesUnknownNode(e *cib.Element) bool {
-	names := e.Get("attribute") == "#uname" && e.Get("operation") == "eq" && e.Get("value-source") == ""
-	if !names || len(c.nodes) < 2 {
+	comparesName := e.Get("attribute") == "#uname" && e.Get("operation") == "eq" && e.Get("value-source") == ""
+	if !comparesName || len(c.nodes) < 2 {
 		return false
 	}
 	return !slices.ContainsFunc(slices.Collect(maps.Keys(c.nodes)), func(node string) bool { return strings.EqualFold(node, e.Get("value")) })

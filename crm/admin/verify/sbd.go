@@ -9,8 +9,8 @@ import (
 
 // This file checks the configuration of sbd, which fences a node through a shared disk and a watchdog.
 
-// byOwnWatchdog is the advice for users of sbd without a disk, which is not supported.
-const byOwnWatchdog = "set watchdog in systole.conf on every node (a pair also needs a witness), or fence through a shared disk (crm cluster fencing setup sbd)"
+// watchdogAdvice is the advice for users of sbd without a disk, which is not supported.
+const watchdogAdvice = "set watchdog in systole.conf on every node (a pair also needs a witness), or fence through a shared disk (crm cluster fencing setup sbd)"
 
 func (c *checker) sharedDisks(r effective.Resource) {
 	values := c.view.PossibleParams(r)["devices"]

@@ -42,15 +42,16 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 		if r.FenceDevice {
 			limits = append(limits, fenceLimits(ev.Params(r.Index, status.NoNode), s.Options.Span("stonith-timeout"), m)...)
 		}
-		var gets, write []string
+		var actual, recommended []string
 		for _, l := range limits {
 			if l.tooShort() {
-				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.actual.Seconds())), append(write, l.setting+l.advised)
+				actual = append(actual, fmt.Sprintf("%s %gs", l.action, l.actual.Seconds()))
+				recommended = append(recommended, l.setting+l.advised)
 			}
 		}
-		if gets != nil {
+		if actual != nil {
 			found = append(found, Finding{Severity: cib.Warning, Object: r.BaseID, Agent: true, Msg: fmt.Sprintf(
-				"some timeouts are shorter than the agent recommends (your values: %s); use these settings: %s", strings.Join(gets, ", "), strings.Join(write, " "))})
+				"some timeouts are shorter than the agent recommends (your values: %s); use these settings: %s", strings.Join(actual, ", "), strings.Join(recommended, " "))})
 		}
 	}
 	return found
@@ -61,7 +62,7 @@ type actionTimeout struct {
 	action  string
 	actual  time.Duration
 	advised string // as the agent writes it; "" if it gives no advice
-	setting string // the crm text that sets the time, up to its value
+	setting string // the crm syntax that sets the timeout, without the value, such as "op start timeout="
 }
 
 func (l actionTimeout) tooShort() bool {
@@ -96,17 +97,17 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 		millis int64
 	}
 	var keys []key
-	implied := func(runs bool, actions ...string) {
+	addIf := func(condition bool, actions ...string) {
 		for _, a := range actions {
-			if runs {
+			if condition {
 				keys = append(keys, key{a, 0})
 			}
 		}
 	}
-	implied(true, "start", "stop")
-	implied(r.Promotable, "promote", "demote")
-	implied(r.Notify && r.Instance != "", "notify")
-	implied(r.AllowMigrate, "migrate_to", "migrate_from")
+	addIf(true, "start", "stop")
+	addIf(r.Promotable, "promote", "demote")
+	addIf(r.Notify && r.Instance != "", "notify")
+	addIf(r.AllowMigrate, "migrate_to", "migrate_from")
 	for _, op := range r.Config.Ops {
 		millis, _ := effective.Millis(op.Interval)
 		if k := (key{op.Name, millis}); !slices.Contains(keys, k) && effective.FindOp(r.Config, op.Name, uint32(millis), false) != nil {
@@ -114,7 +115,7 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 		}
 	}
 	// The probe has the timeout of a recurring monitor, if there is one.
-	implied(!slices.ContainsFunc(keys, func(k key) bool { return k.action == "monitor" }), "monitor")
+	addIf(!slices.ContainsFunc(keys, func(k key) bool { return k.action == "monitor" }), "monitor")
 
 	for _, k := range keys {
 		meta := ev.OpMeta(r.Index, k.action, uint32(k.millis), false)
@@ -137,22 +138,21 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 }
 
 // fenceLimits returns the timeouts of a fence device's actions. They are set by parameters, not by operations.
-func fenceLimits(params map[string]string, whole time.Duration, m *resources.Metadata) (limits []actionTimeout) {
+func fenceLimits(params map[string]string, stonithTimeout time.Duration, m *resources.Metadata) (limits []actionTimeout) {
 	d := fencing.Device{Params: params}
 	for _, action := range []string{"reboot", "off", "on", "list", "status"} {
-		limits = append(limits, actionTimeout{action, d.Timeout(action, whole),
+		limits = append(limits, actionTimeout{action, d.Timeout(action, stonithTimeout),
 			Advised(m, d.Action(action), "", ""), "params pcmk_" + action + "_timeout="})
 	}
 	return limits
 }
 
-// Advised returns the timeout that an agent recommends for an action, role and OCF_CHECK_LEVEL, or "". If the agent
-// lists the action several times, the entry with the deepest check within level wins, and then the best match of the
-// role.
+// Advised returns the timeout that an agent recommends for an action, role and OCF_CHECK_LEVEL, or "". If the agent lists the
+// action several times, the entry with the deepest check within level wins, and then the best match of the role.
 func Advised(m *resources.Metadata, action, role, level string) string {
 	depth := func(text string) int { n, _ := strconv.Atoi(text); return n }
 	promoted := func(text string) bool { return effective.ParseRole(text) == status.RolePromoted }
-	fit := func(a resources.ActionSpec) []int {
+	fit := func(a resources.ActionSpec) []int { // the sort key of an entry; the greatest key wins
 		byDepth, byRole := depth(a.Depth), 0
 		if byDepth > depth(level) {
 			byDepth = -byDepth

@@ -75,7 +75,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	case name == "external/sbd" || name == "sbd":
 		c.unsupported(r.ID, "%s is not supported: replace it with stonith:fence_sbd, and name the disks in its parameter devices", agent)
 	case name == "fence_watchdog":
-		c.unsupported(r.ID, "sbd without a disk is not supported: %s", byOwnWatchdog)
+		c.unsupported(r.ID, "sbd without a disk is not supported: %s", watchdogAdvice)
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
 		c.unsupported(r.ID, "the fence plugin %s does not run here: translate it with crm import cib, or choose a fence_ agent (crm ra list stonith)", r.Type)
 	case name == "dlm" || name == "dlm_controld":
@@ -133,5 +133,5 @@ func MigrationFindings(root *cib.Element) (found []Finding) {
 		return found
 	}
 	return append(found, Finding{Severity: cib.Warning, Object: "property", Foreign: true,
-		Msg: sign + " relies on a watchdog, but sbd without a disk is not supported: if you have not already done so, " + byOwnWatchdog})
+		Msg: sign + " relies on a watchdog, but sbd without a disk is not supported: if you have not already done so, " + watchdogAdvice})
 }

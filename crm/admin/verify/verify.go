@@ -28,20 +28,20 @@ type Agents interface {
 // Finding is one error or warning.
 type Finding struct {
 	Severity cib.Severity
-	Object   string // id of the object; "" for the whole
+	Object   string // id of the object; "" for the whole configuration
 	Msg      string // what is wrong and what to do
 	// Refused marks a warning that becomes an error when a commit to the running cluster introduces it.
 	Refused bool
 	// Fails marks a warning that does not block a commit, but fails crm_verify: the cluster will not do what is configured.
 	Fails bool
-	// Foreign is a warning about something that works with Pacemaker and Corosync, and not here.
+	// Foreign marks a warning about a feature that works with Pacemaker and Corosync, but not with Systole.
 	Foreign bool
 	// Agent marks a finding that depends on the agents installed here. For imported XML, the shell makes it a warning.
 	Agent bool
 	Rank  Rank
 }
 
-// Rank is how much a finding matters among those of its severity. One above [Ordinary] is never left out of a list.
+// Rank sorts findings: the higher rank comes first. [Fold] never omits a warning above [Ordinary].
 type Rank int
 
 // The ranks.
@@ -85,7 +85,7 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	if agents != nil {
 		c.found = append(c.found, Timeouts(ctx, root, agents.Metadata)...)
 	}
-	c.abilities()
+	c.checkAgentClasses()
 	c.foreign()
 	c.constraints()
 	c.cycles()
@@ -115,7 +115,7 @@ type checker struct {
 	// reported holds the IDs of elements that already have an error, so that schema validation does not repeat it.
 	reported map[string]bool
 
-	rsc    map[string]*cib.Element // resources, also members
+	rsc    map[string]*cib.Element // all resources by ID, including members of containers
 	parent map[string]*cib.Element // container of a member
 	tags   map[string]*cib.Element
 	nodes  map[string]bool // by uname

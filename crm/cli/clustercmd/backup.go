@@ -33,13 +33,13 @@ func clusterBackup(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
 	}
-	left, err := a.Backup(ctx, f, key)
+	omittedSecrets, err := a.Backup(ctx, f, key)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(c.Args[0])
 		return source.WithExitCode(err)
 	}
-	if left > 0 {
-		c.Warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.Args[0])
+	if omittedSecrets > 0 {
+		c.Warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", omittedSecrets, c.Args[0])
 	}
 	if key != nil {
 		c.Info("%s contains the configuration, the event history, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.Args[0])
@@ -56,7 +56,8 @@ func keyFileFlag(fs *pflag.FlagSet) {
 // maxKeyFile bounds a key file, in bytes.
 const maxKeyFile = 64 << 10
 
-// passphrase reads the file of --key-file, or returns nil. It is never an argument, which all local users could see.
+// passphrase reads the passphrase from the file of --key-file; it returns nil without that option. The passphrase is never taken
+// from the command line, where all local users could see it.
 func passphrase(ctx context.Context, c *shell.Call) (cluster.Secret, error) {
 	file, _ := c.Flags.GetString("key-file")
 	in := c.IO.In
@@ -104,7 +105,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	without, _ := c.Flags.GetBool("no-secrets")
+	noSecrets, _ := c.Flags.GetBool("no-secrets")
 	var in io.Reader = c.IO.In
 	if c.Args[0] != "-" {
 		f, err := os.Open(c.Args[0])
@@ -115,7 +116,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		in = f
 	}
 	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: cmp.Or(node, cfg.NodeName), User: currentUser(), Now: c.Now(),
-		Passphrase: key, NoSecrets: without, Force: c.Force(),
+		Passphrase: key, NoSecrets: noSecrets, Force: c.Force(),
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
 	return printReport(c, report, err)
 }

@@ -14,8 +14,9 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file has what "crm cluster init", "join" and "form" share. They are idempotent, and must never mistake a daemon
-// that still runs this machine's former cluster for that of the new one.
+// This file is the common part of "crm cluster init", "join" and "form", which make this machine a cluster node. These commands
+// are idempotent. If the cluster directory was deleted while systoled ran, they must not mistake that daemon for the new
+// cluster's.
 
 // enrol calls create to make this machine a node, unless it already is one. If start is true, it also starts the daemon.
 func enrol(
@@ -30,17 +31,17 @@ func enrol(
 		return false, exit.With(exit.Exists, err)
 	}
 	if !start {
-		made, err := create()
-		return true, printReport(c, made, err)
+		report, err := create()
+		return true, printReport(c, report, err)
 	}
 	if !awaitDaemonExit(ctx, c) {
 		return false, errFormerDaemon
 	}
-	made, err := create()
+	report, err := create()
 	if err != nil {
 		return false, source.WithExitCode(err)
 	}
-	c.IO.Println(made.Done[0]) // the rest is advice on how to start
+	c.IO.Println(report.Done[0]) // the other lines tell the user to start the daemon, which happens next
 	return true, startDaemon(ctx, c)
 }
 
@@ -48,9 +49,7 @@ var errFormerDaemon = exit.Errorf(exit.Exists, "systoled is still running this m
 	"run systemctl stop systoled, which also stops that cluster's resources here, delete the cluster directory again, and repeat the command")
 
 // enrolAgain handles a machine that is already a node. It checks that the request matches, and starts the daemon if asked.
-func enrolAgain(
-	ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool,
-) (changed bool, _ error) {
+func enrolAgain(ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool) (changed bool, _ error) {
 	if err := intent.Check(ctx, dir); err != nil {
 		return false, source.WithExitCode(err)
 	}
@@ -98,11 +97,11 @@ func awaitDaemonExit(ctx context.Context, c *shell.Call) bool {
 	})
 }
 
-// eventually polls holds until it is true, and returns false after the time within.
-func eventually(ctx context.Context, within time.Duration, holds func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// eventually polls condition until it is true. It returns false if the timeout expires first.
+func eventually(ctx context.Context, timeout time.Duration, condition func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for !holds() {
+	for !condition() {
 		select {
 		case <-ctx.Done():
 			return false

@@ -59,7 +59,7 @@ func clusterFencing(ctx context.Context, c *shell.Call) error {
 	return SetUpFencing(ctx, c, c.Args[1], c.Args[2:])
 }
 
-// SetUpFencing is crm cluster fencing setup, also as a part of another command, whose --yes and --password-file apply.
+// SetUpFencing runs "crm cluster fencing setup". Other commands may call it too; their --yes and --password-file then apply.
 func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings []string) error {
 	kind, err := fencesetup.Find(kindName)
 	if err != nil {
@@ -82,7 +82,7 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	if r.Nodes, err = nodesToFence(st); err != nil {
 		return err
 	}
-	if kind.Name != "witness" { // every node must then feed a watchdog
+	if kind.Name != "witness" { // with a witness, all nodes take part, because each must feed a watchdog
 		if r.Nodes, err = nodesNeedingFencing(ctx, c, r.Nodes); err != nil {
 			return err
 		}
@@ -194,8 +194,8 @@ func (s fencingSetup) draft(ctx context.Context) (*shell.Draft, error) {
 			root = change.SetProperty(root, name, value, s.Now())
 			continue
 		}
-		whole, section, attr := change.Options(root, change.OptionSections["crm_config"], name)
-		root = change.With(whole, section, change.DeleteAll(section, attr))
+		withSection, section, attr := change.Options(root, change.OptionSections["crm_config"], name)
+		root = change.With(withSection, section, change.DeleteAll(section, attr))
 	}
 	d.Objects.Replace(root.Child("configuration"))
 	return d, s.plan.Define(d.Objects)
@@ -231,7 +231,7 @@ func (s fencingSetup) commitPlan(ctx context.Context) error {
 	if err == nil || slices.Contains(refusals, exit.Of(err)) {
 		return err
 	}
-	return errors.Join(err, fencesetup.ErrUncertain)
+	return errors.Join(err, fencesetup.ErrUncertain) // after a timeout, for example, the commit may have taken effect
 }
 
 // startDevices clears earlier failures of the fence devices, waits for the cluster, and checks that they run.
@@ -248,9 +248,9 @@ func (s fencingSetup) startDevices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now := status.Unpack(doc.Root(), s.Now())
+	current := status.Unpack(doc.Root(), s.Now())
 	for _, d := range s.plan.Devices {
-		if len(change.RunningOn(now, d.ID)) == 0 {
+		if len(change.RunningOn(current, d.ID)) == 0 {
 			return fmt.Errorf("%s has passed the test, but is not running", d.ID)
 		}
 	}

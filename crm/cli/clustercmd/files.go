@@ -65,7 +65,7 @@ func compareFiles(
 	return all, source.WithExitCode(err)
 }
 
-func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, verdict error) {
+func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, exitStatus error) {
 	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
@@ -74,20 +74,20 @@ func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, v
 	if err != nil {
 		return nil, err
 	}
-	for _, found := range all {
-		shown := fileComparison{From: found.From, To: found.To, Error: found.Error}
-		for _, d := range found.Differences {
-			shown.Files = append(shown.Files, fileDifference{Path: d.Path, Difference: found.Describe(d), Lines: d.Lines})
+	for _, comparison := range all {
+		shown := fileComparison{From: comparison.From, To: comparison.To, Error: comparison.Error}
+		for _, d := range comparison.Differences {
+			shown.Files = append(shown.Files, fileDifference{Path: d.Path, Difference: comparison.Describe(d), Lines: d.Lines})
 		}
 		answer = append(answer, shown)
 		switch {
-		case found.Error != "":
-			verdict = exit.With(exit.Unavailable, shell.ErrStatusOnly)
-		case shown.Files != nil && verdict == nil:
-			verdict = exit.With(exit.Error, shell.ErrStatusOnly)
+		case comparison.Error != "":
+			exitStatus = exit.With(exit.Unavailable, shell.ErrStatusOnly)
+		case shown.Files != nil && exitStatus == nil:
+			exitStatus = exit.With(exit.Error, shell.ErrStatusOnly)
 		}
 	}
-	return answer, verdict
+	return answer, exitStatus
 }
 
 func printFileComparisons(c *shell.Call, all []fileComparison) error {
@@ -127,31 +127,31 @@ func clusterCopy(ctx context.Context, c *shell.Call) error {
 }
 
 // copyFiles shows what would change on one node, asks, and copies.
-func copyFiles(ctx context.Context, c *shell.Call, client *api.Client, found samefiles.Comparison) error {
-	if found.Error != "" {
-		return exit.Errorf(exit.Unavailable, "nothing was copied to %s: %s", found.To, found.Error)
+func copyFiles(ctx context.Context, c *shell.Call, client *api.Client, comparison samefiles.Comparison) error {
+	if comparison.Error != "" {
+		return exit.Errorf(exit.Unavailable, "nothing was copied to %s: %s", comparison.To, comparison.Error)
 	}
-	if len(found.Differences) == 0 {
-		c.IO.Printf("The files on %s and %s are already the same.\n", found.From, found.To)
+	if len(comparison.Differences) == 0 {
+		c.IO.Printf("The files on %s and %s are already the same.\n", comparison.From, comparison.To)
 		return nil
 	}
-	c.IO.Printf("Changes on %s:\n", found.To)
-	for _, d := range found.Differences {
-		c.IO.Printf("  %s\n", display.Folded(fileChange(found, d)))
+	c.IO.Printf("Changes on %s:\n", comparison.To)
+	for _, d := range comparison.Differences {
+		c.IO.Printf("  %s\n", display.Folded(fileChange(comparison, d)))
 	}
-	if err := c.Confirm(ctx, "Copy from "+found.From+" to "+found.To+" (y/n)? "); err != nil {
+	if err := c.Confirm(ctx, "Copy from "+comparison.From+" to "+comparison.To+" (y/n)? "); err != nil {
 		return err
 	}
-	outcome, err := samefiles.Copy(ctx, client, found)
+	outcome, err := samefiles.Copy(ctx, client, comparison)
 	if err != nil {
 		return source.WithExitCode(err)
 	}
-	c.IO.Printf("Copied from %s to %s.\n", found.From, found.To)
+	c.IO.Printf("Copied from %s to %s.\n", comparison.From, comparison.To)
 	for _, note := range outcome.Notes {
 		c.IO.Printf("%s\n", display.Folded(note))
 	}
 	if outcome.Kept != "" {
-		c.IO.Printf("The old versions are in %s on %s.\n", outcome.Kept, found.To)
+		c.IO.Printf("The old versions are in %s on %s.\n", outcome.Kept, comparison.To)
 	}
 	return nil
 }

@@ -53,12 +53,12 @@ func clusterForm(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	intent := cluster.Intent{Cluster: name, Node: o.Node, Addrs: []string{o.Addr.String()}, Host: o.Peer.String()}
-	complete := func(st cluster.Status) bool { return len(st.Members) > 1 } // a peer that is down has no vote
+	isNew := false // set if enrol forms the cluster now
 	_, err = enrol(ctx, c, cfg, intent, true, func() (_ cluster.Report, err error) {
 		if o.Secret, err = formSecret(c); err != nil {
 			return cluster.Report{}, err
 		}
-		complete = func(st cluster.Status) bool { return st.Voters > 1 }
+		isNew = true
 		c.Info("waiting up to %v for the same command on %s", timeout, o.Peer.Addr())
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -67,20 +67,22 @@ func clusterForm(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	return awaitPair(ctx, c, o.Peer, min(timeout, 2*startTimeout), complete)
+	return awaitPair(ctx, c, o.Peer, min(timeout, 2*startTimeout), isNew)
 }
 
-// awaitPair waits until the pair is complete, so that the next command can configure it.
-func awaitPair(
-	ctx context.Context, c *shell.Call, peer netip.AddrPort, within time.Duration, complete func(cluster.Status) bool,
-) error {
+// awaitPair waits until the peer has joined, so that the next command can configure the cluster. In a new cluster the peer must
+// have its vote. In an existing one it only has to be a member, because a peer that is down has no vote.
+func awaitPair(ctx context.Context, c *shell.Call, peer netip.AddrPort, within time.Duration, isNew bool) error {
 	a, err := openAdmin(c)
 	if err != nil {
 		return err
 	}
 	joined := func() bool {
 		st, err := a.Status(ctx)
-		return err == nil && complete(st)
+		if isNew {
+			return err == nil && st.Voters > 1
+		}
+		return err == nil && len(st.Members) > 1
 	}
 	if !eventually(ctx, within, joined) {
 		return exit.Errorf(exit.Timeout, "this node is running, but %s has not finished joining; see the command's output on that machine", peer.Addr())

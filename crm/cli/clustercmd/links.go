@@ -78,7 +78,8 @@ func printLinks(c *shell.Call, list linkAnswer) error {
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tADDRESS\tFROM\tSTATE")
 	for _, l := range list.Links {
-		if l.From != l.To || list.Links[0].To == list.Links[len(list.Links)-1].To { // a single node has only its own
+		isSingleNode := list.Links[0].To == list.Links[len(list.Links)-1].To
+		if l.From != l.To || isSingleNode { // a node's link to itself is shown only if there is no other node
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", l.To, l.Addr, l.From, l.State)
 		}
 	}

@@ -33,7 +33,6 @@ func currentUser() string {
 	return strconv.Itoa(os.Getuid())
 }
 
-// printReport prints what a cluster operation did.
 func printReport(c *shell.Call, r cluster.Report, err error) error {
 	for _, line := range r.Done {
 		c.IO.Println(line)
@@ -127,7 +126,7 @@ func printToken(ctx context.Context, c *shell.Call, valid time.Duration, quiet b
 
 // joinHost returns this node's address for the join command, since the new machine may not resolve its name.
 func joinHost(ctx context.Context, a cluster.Admin) string {
-	st, _ := a.Status(ctx) // the token is good without the advice
+	st, _ := a.Status(ctx) // on an error, the message shows a placeholder
 	for _, m := range st.Members {
 		if m.Name == st.Node && m.Addr != "" {
 			return cluster.JoinHost(m.Addr)
@@ -156,7 +155,8 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: currentUser(), Now: c.Now}
-	if c.Flags.Changed("bind") || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
+	confHasAddress := cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified()
+	if c.Flags.Changed("bind") || confHasAddress {
 		if o.Addr, o.More, err = ownAddresses(ctx, c, cfg); err != nil {
 			return err
 		}

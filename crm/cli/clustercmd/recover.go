@@ -33,8 +33,8 @@ func clusterRecover(ctx context.Context, c *shell.Call) error {
 	if len(lost) == 0 {
 		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is only temporarily down, bring it back online instead")
 	}
-	sure, _ := c.Flags.GetBool("yes")
-	if !sure && !c.Force() {
+	confirmed, _ := c.Flags.GetBool("yes")
+	if !confirmed && !c.Force() {
 		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
 		if !c.OnTerminal() || c.AskTerminal(ctx, question) != "yes" {
 			return exit.Errorf(exit.Unsafe, "nothing was recovered, because you did not confirm that the lost nodes are off. If a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
@@ -47,23 +47,22 @@ func clusterRecover(ctx context.Context, c *shell.Call) error {
 	id := dir.Identity()
 	report, err := cluster.Recover(ctx, cluster.RecoverOptions{
 		Dir: cfg.ClusterDir, Bind: cfg.Bind.String(), Lost: lost, User: currentUser(), Now: c.Now(),
-		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
+		Servers: func() ([]cluster.Member, error) { return raftServers(dir.StorePath(), id) },
 		Rebuild: func() error { return rebuild(dir) },
 	})
 	return printReport(c, report, err)
 }
 
-// closedStore returns the configuration for opening this node's Raft store offline.
-func closedStore(path string, id cluster.Identity) store.Config {
+// offlineStoreConfig returns the configuration for opening this node's Raft store offline.
+func offlineStoreConfig(path string, id cluster.Identity) store.Config {
 	return store.Config{
 		Dir: path, Node: id.Node, Incarnation: id.ID,
 		Fabric: transport.Offline(id.Addr), Timing: lease.Default(), Clock: store.Boottime,
 	}
 }
 
-// servers returns the Raft servers that this node's store records.
-func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
-	all, err := store.Configuration(closedStore(path, id))
+func raftServers(path string, id cluster.Identity) ([]cluster.Member, error) {
+	all, err := store.Configuration(offlineStoreConfig(path, id))
 	if err != nil {
 		return nil, err
 	}
@@ -74,12 +73,12 @@ func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// rebuild rewrites the store with this node as its only member. That replaces the log with a snapshot, so the events in
-// the log are saved to the event file too, which may have lost the latest ones in a power cut.
+// rebuild rewrites the Raft store with this node as its only member. That replaces the Raft log with a snapshot. So rebuild first
+// collects the events in the log, and then saves them to the event file, which may have lost its latest events in a power cut.
 func rebuild(dir *cluster.Dir) error {
 	file := events.File(dir.EventsPath())
 	recorder := events.NewRecorder(file, slog.New(slog.DiscardHandler))
-	cfg := closedStore(dir.StorePath(), dir.Identity())
+	cfg := offlineStoreConfig(dir.StorePath(), dir.Identity())
 	cfg.Applied = func(a store.Applied) {
 		recorder.Observe(events.Applied(a))
 		recorder.CatchUp()

@@ -44,7 +44,8 @@ func systoledCommands() (list []*shell.Command) {
 		&shell.Command{Name: "wait_for_startup", Args: "[SECONDS]", Short: "Wait until this node is online", Max: 1, Harmless: true, Run: waitForStartup})
 }
 
-// controlSystoled runs systemctl on nodes.
+// controlSystoled returns the command that runs "systemctl VERB systoled" on nodes. done is the verb's past participle, for
+// messages.
 func controlSystoled(verb, done string) func(context.Context, *shell.Call) error {
 	return func(ctx context.Context, c *shell.Call) error {
 		script := "systemctl " + verb + " systoled"
@@ -62,11 +63,12 @@ func controlSystoled(verb, done string) func(context.Context, *shell.Call) error
 				return err
 			}
 		}
-		if verb == "stop" || verb == "restart" { // if only some stop, the others may be left without quorum
+		if verb == "stop" || verb == "restart" {
+			// First check that ssh reaches every node. If only some nodes stopped, the others could be left without quorum.
 			if err := failures(m.run(ctx, "true")); err != nil {
 				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each node", err, done, script)
 			}
-			if !all { // otherwise the outage is intended
+			if !all { // with --all, the user intends an outage
 				if err := c.AskAboutOutage(ctx, forecast.ShutDown, c.Args...); err != nil {
 					return err
 				}
@@ -81,7 +83,8 @@ func controlSystoled(verb, done string) func(context.Context, *shell.Call) error
 		if err := failures(results); err != nil {
 			return fmt.Errorf("%w\nrun %s there", err, script)
 		}
-		if !c.Waits() || verb != "start" && verb != "restart" {
+		starts := verb == "start" || verb == "restart"
+		if !c.Waits() || !starts {
 			return nil
 		}
 		if _, err := awaitOnline(ctx, c, startTimeout); err != nil {
@@ -128,7 +131,7 @@ type machines struct {
 	nodes []string
 }
 
-// namedMachines returns the members that are named, or else all.
+// namedMachines returns the named cluster members, or all members if named is empty.
 func namedMachines(ctx context.Context, c *shell.Call, named []string) (machines, error) {
 	members, err := allMachines(ctx, c)
 	if err != nil || len(named) == 0 {

@@ -99,7 +99,7 @@ func clusterStandalone(ctx context.Context, c *shell.Call) error {
 		if err := confirmAlone(ctx, c, p.ops); err != nil {
 			return err
 		}
-		if err := forgetLastRun(p.runDir); err != nil {
+		if err := removeRuntimeState(p.runDir); err != nil {
 			return err
 		}
 		return runOps(ctx, c, vault, p.ops)
@@ -107,7 +107,7 @@ func clusterStandalone(ctx context.Context, c *shell.Call) error {
 		if err := runOps(ctx, c, vault, p.ops); err != nil || !p.complete {
 			return err
 		}
-		return forgetLastRun(p.runDir)
+		return removeRuntimeState(p.runDir)
 	}
 	for _, op := range p.ops {
 		c.IO.Println(stepOf(op).String())
@@ -127,8 +127,9 @@ func standaloneSteps(_ context.Context, c *shell.Call) (steps []StandaloneStep, 
 	return steps, err
 }
 
-// forgetLastRun makes the cluster probe this node when the daemon returns, as after a boot.
-func forgetLastRun(runDir string) error {
+// removeRuntimeState removes the daemon's runtime state. When the daemon starts again, the cluster then probes this node's resources
+// as after a boot, and so finds what was started or stopped by hand.
+func removeRuntimeState(runDir string) error {
 	for _, name := range []string{conf.LeaseFile, conf.RecordFile} {
 		if err := os.RemoveAll(filepath.Join(runDir, name)); err != nil {
 			return err
@@ -137,8 +138,8 @@ func forgetLastRun(runDir string) error {
 	return nil
 }
 
-// daemonOrDeputy returns the process that holds the lock on this node's resources: systoled, or the deputy that stands
-// in for it.
+// daemonOrDeputy returns the process that holds the lock on this node's resources. That is systoled, or its deputy: the helper
+// process that guards the resources while systoled is down. If the lock cannot be queried, runs is true.
 func daemonOrDeputy(runDir string) (pid int32, runs bool) {
 	f, err := os.Open(filepath.Join(runDir, conf.DeputyFile))
 	if err != nil {
@@ -150,8 +151,8 @@ func daemonOrDeputy(runDir string) (pid int32, runs bool) {
 	return lock.Pid, err != nil || lock.Type != unix.F_UNLCK
 }
 
-// standaloneOps returns the ordered operations that stop the named services, or else start them. No names means all
-// services.
+// standaloneOps returns the agent operations for the named services, in order: stops if verb is "stop", and otherwise starts and
+// promotions. No names means all services.
 func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []string) (ops []resources.Op, _ error) {
 	s := status.Unpack(root, now)
 	if _, isFarm := catalog.FarmOf(s); isFarm && verb == "start" {
@@ -198,8 +199,8 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 func withDependencies(d division.Dependencies, ids []string, verb string) []string {
 	chosen := d.Where(func(r effective.Resource) bool { return slices.Contains(ids, r.ID) })
 	if verb == "stop" {
-		stays := d.Needs.From(d.Where(func(r effective.Resource) bool { return !chosen[r.ID] }))
-		return slices.DeleteFunc(ids, func(id string) bool { return stays[id] })
+		stillNeeded := d.Needs.From(d.Where(func(r effective.Resource) bool { return !chosen[r.ID] }))
+		return slices.DeleteFunc(ids, func(id string) bool { return stillNeeded[id] })
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Needs.From(chosen))) {
 		if !chosen[id] {
@@ -250,7 +251,7 @@ func confirmAlone(ctx context.Context, c *shell.Call, ops []resources.Op) error 
 		if op.Agent.Type != "IPaddr2" || c.Force() {
 			continue
 		}
-		if taken, _ := vip.Claimed(ctx, op.Params); taken { // no answer proves nothing, so the user is asked too
+		if taken, _ := vip.Claimed(ctx, op.Params); taken { // silence does not prove that the address is free, so the user is asked below
 			return exit.Errorf(exit.Unsafe, "nothing was started, because another host answers for %s; "+
 				"run \"crm cluster standalone stop\" on the other nodes first", op.Params["ip"])
 		}

@@ -34,10 +34,10 @@ func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err err
 	if a.Status, err = client.Status(ctx); err != nil {
 		return a, source.WithExitCode(err)
 	}
-	if adm, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
-		a.Admin = &adm
+	if admin, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
+		a.Admin = &admin
 		if !a.Quorum || a.DC == "" {
-			correctOnline(a.Nodes, adm.Members)
+			correctOnline(a.Nodes, admin.Members)
 		}
 	}
 	return a, nil
@@ -61,7 +61,7 @@ func showClusterStatus(ctx context.Context, c *shell.Call) error {
 		}
 	}
 	if a.Admin != nil {
-		for _, w := range a.Admin.Warnings { // some are the node's own as well
+		for _, w := range a.Admin.Warnings { // skip those that were printed above
 			if !slices.Contains(a.Warnings, w) {
 				c.Warn("%s", w)
 			}
@@ -137,7 +137,7 @@ func clusterTiming(ctx context.Context, c *shell.Call) (api.Timing, error) {
 	return t, source.WithExitCode(err)
 }
 
-// derivedTimes says what each time is. The names are part of the API.
+// derivedTimes holds the description that "crm cluster timing" prints for each derived time. The keys are part of the API.
 var derivedTimes = map[string]string{
 	"beat":                 "interval between a node's heartbeats",
 	"heartbeat":            "timeout after which a silent DC is replaced",

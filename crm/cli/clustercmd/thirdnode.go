@@ -14,8 +14,7 @@ import (
 	"systole/crm/options"
 )
 
-// This file warns how a new node changes failover. Two nodes (a pair) follow their own takeover rules; three use a
-// majority.
+// This file warns how a new node changes failover. Two nodes (a pair) follow their own takeover rules; three use a majority.
 
 // warnOfFailover prints the resources that would not fail over, on a node that has just joined.
 func warnOfFailover(ctx context.Context, c *shell.Call) {
@@ -28,7 +27,7 @@ func warnOfFailover(ctx context.Context, c *shell.Call) {
 func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 	doc, err := c.Source.ReadLocal(ctx)
 	if err != nil {
-		return // the token is valid all the same
+		return // the warning is optional, and must not keep "crm cluster token" from working
 	}
 	when := "once a third node has joined"
 	if len(pair.Auxiliaries(doc.Root(), c.Now())) > 0 {
@@ -44,12 +43,13 @@ func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 
 // dataWithThirdVote describes how a third vote would change the failover of a pair's unfenced data, or returns "".
 func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
-	unfenced, set := risk.FindUnfenced(doc.Configuration(), now), options.Read(doc.Configuration(), now)
-	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
+	unfenced, opts := risk.FindUnfenced(doc.Configuration(), now), options.Read(doc.Configuration(), now)
+	takeoverChosen := opts.UnfencedTakeover() != options.TakeoverUnchosen
+	isPair := pair.MachinesIn(doc.Root(), now) != nil
 	switch {
-	case pair.MachinesIn(doc.Root(), now) == nil, unfenced.Data == nil, chosen, set.Fencing():
+	case !isPair, unfenced.Data == nil, takeoverChosen, opts.Fencing():
 		return ""
-	case unfenced.Everything:
+	case unfenced.Everything: // two-node-takeover=everything
 		return "takeover-deadline has no effect, and data fails over only after its stop timeouts; to shorten that, run crm cluster fencing setup witness"
 	}
 	return "data fails over after a timeout, without proof that its node is off; to keep confirming that yourself, first run crm configure property unfenced-takeover=confirm"

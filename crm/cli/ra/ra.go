@@ -19,8 +19,7 @@ import (
 	"systole/resources"
 )
 
-// metadataTimeout bounds one agent's meta-data action; agents answer in
-// milliseconds, and OCF advises 5 s.
+// metadataTimeout bounds one agent's meta-data action; agents answer in milliseconds, and OCF advises 5 s.
 const metadataTimeout = 10 * time.Second
 
 // Agents looks up resource agents, and caches their metadata for one command or shell session. It is safe for
@@ -32,7 +31,7 @@ type Agents struct {
 	mu       sync.Mutex // guards what follows
 	docs     map[resources.AgentID]document
 	metadata map[resources.AgentID]*resources.Metadata
-	found    map[string][2]string // class and provider by type
+	found    map[string]resources.AgentID // the results of Resolve, by type
 }
 
 type document struct {
@@ -48,7 +47,7 @@ func New(s *source.Source) *Agents { return open(s.Live()) }
 
 func open(live bool) *Agents {
 	registry := agents.New(agents.Config{OCF: ocf.Config{SbinDir: ocf.ToolDir()}})
-	return &Agents{live: live, docs: map[resources.AgentID]document{}, metadata: map[resources.AgentID]*resources.Metadata{}, found: map[string][2]string{}, registry: registry}
+	return &Agents{live: live, docs: map[resources.AgentID]document{}, metadata: map[resources.AgentID]*resources.Metadata{}, found: map[string]resources.AgentID{}, registry: registry}
 }
 
 // ParseID parses "ocf:heartbeat:Dummy", "systemd:nginx" or "stonith:fence_x". A bare type goes to [Agents.Resolve].
@@ -64,18 +63,17 @@ func (a *Agents) ParseID(ctx context.Context, s string) (resources.AgentID, erro
 	return resources.AgentID{Class: resources.Class(class), Provider: provider, Type: typ}, nil
 }
 
-// Resolve finds the class and provider of an agent named by its type alone:
-// ocf:heartbeat if it is there, then ocf:pacemaker, ocf:systole, any other
-// provider, and a fence agent last. Empty when there is none.
+// Resolve finds the class and provider of an agent named by its type alone: ocf:heartbeat if it is there, then ocf:pacemaker,
+// ocf:systole, any other provider, and a fence agent last. Empty when there is none.
 func (a *Agents) Resolve(ctx context.Context, typ string) (class, provider string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	f, known := a.found[typ]
-	if !known {
-		f[0], f[1] = a.resolve(ctx, typ)
-		a.found[typ] = f
+	if id, known := a.found[typ]; known {
+		return string(id.Class), id.Provider
 	}
-	return f[0], f[1]
+	class, provider = a.resolve(ctx, typ)
+	a.found[typ] = resources.AgentID{Class: resources.Class(class), Provider: provider}
+	return class, provider
 }
 
 func (a *Agents) resolve(ctx context.Context, typ string) (class, provider string) {

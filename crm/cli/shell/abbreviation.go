@@ -19,8 +19,9 @@ var additions = [][]string{
 	{"alert", "console", "lvs tell", "monitor", "report"}, // after fe024cc
 }
 
-// abbreviated returns the command that word stood for in the latest release in which it was unambiguous. If there is no
-// such release, it returns all commands that word could stand for today.
+// abbreviated returns the command that word abbreviates. It removes the newer commands, release by release, until only one
+// candidate is left. So "cluster sta" keeps its old meaning although "cluster start" was added later. If word was never
+// unambiguous, it returns all commands that word could stand for today.
 func abbreviated(word string, commands []*Command) []*Command {
 	released := slices.Clone(commands)
 	for _, added := range additions {
@@ -35,17 +36,17 @@ func abbreviated(word string, commands []*Command) []*Command {
 
 // expansions returns the commands that begin with word, or else those that have its letters in order (cfg: configure).
 func expansions(word string, commands []*Command) []*Command {
-	var begins, within []*Command
+	var byPrefix, byLetters []*Command
 	for _, c := range commands {
 		if strings.HasPrefix(c.Name, word) {
-			begins = append(begins, c)
+			byPrefix = append(byPrefix, c)
 		}
 		if len(word) > 1 && word[0] == c.Name[0] && subsequence(word, c.Name) {
-			within = append(within, c)
+			byLetters = append(byLetters, c)
 		}
 	}
-	if len(begins) > 0 {
-		return begins
+	if len(byPrefix) > 0 {
+		return byPrefix
 	}
-	return within
+	return byLetters
 }

@@ -81,13 +81,14 @@ func runAll(ctx context.Context, study *analyze.Study) ([]analyze.Outcome, error
 	defer debug.SetGCPercent(debug.SetGCPercent(300)) // planning allocates heavily, and each collection scans the CIB
 	scenarios := study.Scenarios()
 	outcomes, errs := make([]analyze.Outcome, len(scenarios)), make([]error, len(scenarios))
-	batches := make(chan [2]int, len(scenarios))
+	type span struct{ from, to int } // indexes into scenarios
+	batches := make(chan span, len(scenarios))
 	for from, to := 0, 0; from < len(scenarios); from = to {
 		to = from + 1
 		if scenarios[from].Failed != "" { // adjacent resource failures are often equivalent, so one worker can reuse a plan
 			to = min(len(scenarios), to+len(scenarios)/100)
 		}
-		batches <- [2]int{from, to}
+		batches <- span{from, to}
 	}
 	close(batches)
 	var workers sync.WaitGroup
@@ -95,7 +96,7 @@ func runAll(ctx context.Context, study *analyze.Study) ([]analyze.Outcome, error
 		workers.Go(func() {
 			planner := study.Planner()
 			for batch := range batches {
-				for i := batch[0]; i < batch[1] && ctx.Err() == nil; i++ {
+				for i := batch.from; i < batch.to && ctx.Err() == nil; i++ {
 					outcomes[i], errs[i] = planner.Run(scenarios[i])
 				}
 			}

@@ -15,8 +15,8 @@ import (
 // waits reports whether a change to src must be waited for: -w is set, and src is the running cluster.
 func (sh *Shell) waits(src *source.Source) bool { return sh.opts.wait && src.Live() }
 
-// await implements -w: it waits until the cluster is idle. It then returns an error for the missed goals or, if all
-// were reached, for the [regressions] since the CIB before. Without -w it does nothing.
+// await implements crm -w, and does nothing without that option. It waits until the cluster is idle, and returns an error if one
+// of the command's goals was missed. Otherwise it returns an error for any [regressions] since the CIB before.
 func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Element, goals ...goal) error {
 	if !sh.waits(src) {
 		return nil
@@ -28,23 +28,23 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 	if err != nil {
 		return err
 	}
-	was, is := status.Unpack(before, sh.Now()), status.Unpack(after.Root(), sh.Now())
+	oldStatus, newStatus := status.Unpack(before, sh.Now()), status.Unpack(after.Root(), sh.Now())
 	for r := range record.RecordsIn(before) {
 		if r.Online && record.RecordOf(after, r.Name).Fenced.At.After(r.Fenced.At) {
 			sh.Warn("%s has been fenced; run stonith_admin --history %[1]s to see why", r.Name)
 		}
 	}
 	var missed []string
-	for _, a := range goals {
-		missed = append(missed, a(is)...)
+	for _, check := range goals {
+		missed = append(missed, check(newStatus)...)
 	}
 	if missed == nil {
-		missed = regressions(was, is)
+		missed = regressions(oldStatus, newStatus)
 	}
 	if missed != nil {
 		return exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
 	}
-	for _, id := range newButNotRunning(was, is) {
+	for _, id := range newButNotRunning(oldStatus, newStatus) {
 		sh.Warn("%s", withExplainHint(id, "is not running"))
 	}
 	return nil

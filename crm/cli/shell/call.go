@@ -12,15 +12,15 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Call is one use of a command. The shell makes it once the options are parsed and the arguments counted, and passes it
-// to [Command.Run], which must not keep it. Through the embedded [Shell], the command prints, asks and reads the CIB.
+// Call is one invocation of a command. The shell creates it after parsing the options and counting the arguments, and passes it
+// to [Command.Run], which must not keep it. The command prints, prompts and reads the CIB through the embedded [Shell].
 type Call struct {
 	*Shell
 	Args  []string // without the options
 	Flags *pflag.FlagSet
 	Usage string // the usage line, for errors
 
-	name string            // the command with its level
+	name string            // the full name, such as "resource start"
 	stmt clitext.Statement // as typed, with the positions of the words
 }
 

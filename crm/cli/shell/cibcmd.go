@@ -44,7 +44,7 @@ func cibNew(ctx context.Context, c *Call) error {
 	force, empty := c.opts.force, false
 	for _, a := range c.Args[1:] {
 		switch a {
-		case "withstatus":
+		case "withstatus": // accepted for crmsh; the status is always copied
 		case "force":
 			force = true
 		case "empty":
@@ -86,7 +86,7 @@ func (c *Call) requireNoPendingChanges() error {
 	return nil
 }
 
-// cibUse changes to a shadow CIB, or back to the live one.
+// cibUse switches to a shadow CIB, or back to the live one.
 func cibUse(ctx context.Context, c *Call) error {
 	if err := c.requireNoPendingChanges(); err != nil {
 		return err
@@ -95,9 +95,9 @@ func cibUse(ctx context.Context, c *Call) error {
 		c.use(c.live().Place())
 		return nil
 	}
-	p := c.shadow(c.Args[0])
-	if _, err := os.Stat(p.Path); err != nil {
-		return exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; crm cib list shows the existing ones", c.Args[0])
+	p, err := c.shadowNamed()
+	if err != nil {
+		return err
 	}
 	c.use(p)
 	return nil
@@ -184,15 +184,15 @@ func cibDiff(ctx context.Context, c *Call) ([]difference, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := source.At(p, c.IO.Getenv).Read(ctx)
+	shadow, err := source.At(p, c.IO.Getenv).Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	now, err := c.live().Read(ctx)
+	live, err := c.live().Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.differences(ctx, clitext.NewDraft(now.Configuration()), clitext.NewDraft(doc.Configuration()))
+	return c.differences(ctx, clitext.NewDraft(live.Configuration()), clitext.NewDraft(shadow.Configuration()))
 }
 
 func cibList(ctx context.Context, c *Call) (names []string, err error) {

@@ -69,7 +69,7 @@ func (c *Command) child(word string) (*Command, error) {
 	case len(candidates) == 1:
 		return candidates[0], nil
 	case len(candidates) > 1:
-		return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
+		return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, joinNames(candidates))
 	}
 	return nil, exit.Errorf(exit.Usage, "%s: no such command; %s", strings.TrimSpace(strings.Join(append(c.path(), word), " ")), c.suggestion(word))
 }
@@ -84,7 +84,7 @@ func (c *Command) twoWordCommand(words []string) *Command {
 	return nil
 }
 
-func names(cs []*Command) string {
+func joinNames(cs []*Command) string {
 	var out []string
 	for _, c := range cs {
 		out = append(out, c.Name)
@@ -100,6 +100,7 @@ func (c *Command) names() []string {
 	return out
 }
 
+// subsequence reports whether name contains the letters of word in order.
 func subsequence(word, name string) bool {
 	for _, r := range word {
 		i := strings.IndexRune(name, r)
@@ -115,13 +116,12 @@ func (c *Command) usage() string {
 	return strings.TrimSpace("crm " + strings.Join(c.path(), " ") + " " + c.Args)
 }
 
-// parse takes options out of the arguments and checks their number.
-func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, error) {
+// flagSet returns the command's options. The value of --dry-run goes to dryRun.
+func (c *Command) flagSet(dryRun *bool) *pflag.FlagSet {
 	fs := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	fs.Usage = func() {}
-	dry := false
 	if c.Changes {
-		fs.BoolVar(&dry, "dry-run", false, "show what the cluster would do, without committing anything")
+		fs.BoolVar(dryRun, "dry-run", false, "show what the cluster would do, without committing anything")
 	}
 	if c.Flags != nil {
 		c.Flags(fs)
@@ -129,8 +129,15 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 	if c.Shows != nil {
 		outputFlag(fs)
 	}
+	return fs
+}
+
+// parse takes options out of the arguments and checks their number.
+func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, error) {
+	dryRun := false
+	fs := c.flagSet(&dryRun)
 	if c.Raw {
-		args, dry = takeDryRun(args)
+		args, dryRun = takeDryRun(args)
 		if c.Shows != nil {
 			var format string
 			args, format = takeOutput(args)
@@ -149,10 +156,10 @@ func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, e
 	case c.Max >= 0 && len(args) > c.Max:
 		return nil, cmp.Or(c.crmshOnlyError(args[0]), call.ExtraArgError(args[c.Max]))
 	}
-	if dry {
+	if dryRun {
 		sh.opts.dryRun = true
 	}
-	if !c.Changes && !c.Harmless && c.Shows == nil {
+	if !c.Changes && !c.Harmless && c.Shows == nil { // the command does not support --dry-run
 		return call, sh.RefuseDryRun()
 	}
 	return call, nil

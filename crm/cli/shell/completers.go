@@ -89,7 +89,6 @@ func completeAgents(ctx context.Context, sh *Shell, before []string) []string {
 	return append(out, "systemd:", "lsb:", "service:")
 }
 
-// completeObject completes the statements of the configuration language.
 func completeObject(keyword string) Completer {
 	switch keyword {
 	case "primitive", "rsc_template":
@@ -154,8 +153,7 @@ func completePrimitive(ctx context.Context, sh *Shell, before []string) []string
 	return keywords
 }
 
-func withEqualsSign(names []string) []string {
-	out := make([]string, 0, len(names))
+func withEqualsSign(names []string) (out []string) {
 	for _, n := range names {
 		out = append(out, strings.TrimSpace(n)+"=")
 	}

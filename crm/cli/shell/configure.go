@@ -46,7 +46,8 @@ func define(ctx context.Context, c *Call) error {
 		s = clitext.FromArgs(append([]string{s.Keyword()}, c.Args...))
 	}
 	for _, a := range s.Args() {
-		if name, empty := strings.CutSuffix(a, "="); empty && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
+		name, lacksValue := strings.CutSuffix(a, "=")
+		if lacksValue && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
 			return exit.Errorf(exit.Usage, "%s has no value; use %s=VALUE, or remove the setting with crm configure edit", name, name)
 		}
 	}
@@ -143,14 +144,14 @@ func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) erro
 	if err != nil {
 		return err
 	}
-	runs, fences := verify.InUse(e.root())
-	addsToSite := mode == clitext.LoadUpdate && (runs || fences)
+	hasServices, hasDevices := verify.InUse(e.root())
+	updatesClusterInUse := mode == clitext.LoadUpdate && (hasServices || hasDevices)
 	if err := e.draft.LoadXML(root, mode); err != nil {
 		return err
 	}
 	e.imported = true
 	sh.applyImportStep(e, oldcib.Programs)
-	if oldcib.FromHeartbeat(old) && !addsToSite {
+	if oldcib.FromHeartbeat(old) && !updatesClusterInUse { // a cluster in use keeps its own takeover options
 		sh.applyImportStep(e, oldcib.Takeover)
 		sh.Info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
 		sh.infoEach(takeover.Of(e.draft.Configuration(), nil, sh.Now()))
@@ -192,16 +193,16 @@ func configureDelete(ctx context.Context, c *Call) error {
 	force, _ := c.Flags.GetBool("force")
 	var ids []string
 	for _, word := range c.Args {
-		fit, _ := e.draft.Select([]string{word}, nil) // Delete reports an unknown ID
+		matching, _ := e.draft.Select([]string{word}, nil) // Delete reports an unknown ID
 		switch {
-		case len(fit) == 0 && !e.draft.Has(word) && (force || c.opts.force):
+		case len(matching) == 0 && !e.draft.Has(word) && (force || c.opts.force):
 			c.Info("there is no object %q, so there is nothing to delete", word)
-		case !clitext.IsPattern(word) || len(fit) == 0:
+		case !clitext.IsPattern(word) || len(matching) == 0:
 			ids = append(ids, word)
-		case len(fit) > 1:
-			return exit.Errorf(exit.Multiple, "%s matches several objects (%s); name each object that you want to delete", word, strings.Join(fit, ", "))
+		case len(matching) > 1:
+			return exit.Errorf(exit.Multiple, "%s matches several objects (%s); name each object that you want to delete", word, strings.Join(matching, ", "))
 		default:
-			ids = append(ids, fit[0])
+			ids = append(ids, matching[0])
 		}
 	}
 	before := resourceIDs(e.root())
@@ -225,8 +226,8 @@ func configureRename(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if old, now := c.Args[0], c.Args[1]; c.opts.force && !e.draft.Has(old) && e.draft.Has(now) {
-		c.Info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
+	if oldID, newID := c.Args[0], c.Args[1]; c.opts.force && !e.draft.Has(oldID) && e.draft.Has(newID) {
+		c.Info("there is no object %q, and %q already exists, so nothing was renamed", oldID, newID)
 		return nil
 	}
 	return exit.With(exit.NoSuch, e.draft.Rename(c.Args[0], c.Args[1]))
@@ -308,7 +309,6 @@ func configureModgroup(ctx context.Context, c *Call) error {
 	return exit.With(exit.NoSuch, err)
 }
 
-// configureUpgrade upgrades the CIB to the latest schema.
 func configureUpgrade(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 && c.Args[0] != "force" {
 		c.warnIgnored(c.Args[0])
@@ -377,20 +377,20 @@ func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
 	if len(names) == 0 {
 		names = options.Properties()
 	}
-	truth, _ := c.Flags.GetBool("true")
-	have := options.Read(e.draft.Configuration(), c.Now())
+	asBool, _ := c.Flags.GetBool("true")
+	configured := options.Read(e.draft.Configuration(), c.Now())
 	var all []property
 	for _, name := range names {
 		p, known := options.Property(name)
-		value, set := have.Lookup(name)
+		value, set := configured.Lookup(name)
 		switch {
 		case set:
-		case known || truth:
+		case known || asBool:
 			value = p.Default
 		default:
 			return nil, exit.Errorf(exit.NoSuch, "%q is not set and is not a known property; crm configure get-property lists the known ones", name)
 		}
-		if truth {
+		if asBool {
 			on, _ := cib.ParseBool(value)
 			value = strconv.FormatBool(on)
 		}
@@ -436,8 +436,8 @@ func configureTimeouts(ctx context.Context, c *Call) error {
 			return err
 		}
 		ops := slices.Collect(prim.Child("operations").Each("op"))
-		short := verify.ShortOfTime(e.draft.Configuration(), id, m, c.Now())
-		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration(), short)...)
+		tooShort := verify.ShortOfTime(e.draft.Configuration(), id, m, c.Now())
+		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration(), tooShort)...)
 		for i, op := range ops {
 			if t := verify.Advised(m, op.Get("name"), op.Get("role"), v.Values(op, "instance_attributes")["OCF_CHECK_LEVEL"]); t != "" {
 				ops[i] = op.With("timeout", t)
@@ -456,14 +456,14 @@ func configureTimeouts(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// missingOperations returns new <op> elements for start, stop, promote, demote and the actions in short, whose timeouts
-// are too short. It skips actions that the primitive or its template defines, or that have no recommended timeout.
-func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element, short []string) (ops []*cib.Element) {
+// missingOperations returns new <op> elements for start, stop, promote, demote and the actions in tooShort. It skips an action if
+// the primitive already defines it, or if the agent recommends no timeout for it.
+func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element, tooShort []string) (ops []*cib.Element) {
 	actions := []string{"start", "stop"}
 	if clone, _ := v.Cloned(r); clone.Promotable {
 		actions = append(actions, "promote", "demote")
 	}
-	actions = append(actions, subtract(short, actions)...)
+	actions = append(actions, subtract(tooShort, actions)...)
 	for op := range r.Source.Child("operations").Each("op") {
 		actions = subtract(actions, []string{op.Get("name")})
 	}

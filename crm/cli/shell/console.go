@@ -85,7 +85,8 @@ func consolePasswd(ctx context.Context, c *Call) error {
 		return err
 	}
 	change := secret.Change{Key: account.Key(name)}
-	if change.Delete, _ = c.Flags.GetBool("delete"); !change.Delete {
+	change.Delete, _ = c.Flags.GetBool("delete")
+	if !change.Delete {
 		password, err := c.newPassword(ctx, name)
 		if err != nil {
 			return err
@@ -94,15 +95,15 @@ func consolePasswd(ctx context.Context, c *Call) error {
 			return err
 		}
 	}
-	late, err := secret.Admin{API: client}.Set(ctx, change)
+	result, err := secret.Admin{API: client}.Set(ctx, change)
 	if exit.Of(source.WithExitCode(err)) == exit.NoSuch {
 		return exit.Errorf(exit.NoSuch, "the console has no account %q", name)
 	}
 	if err != nil {
 		return source.WithExitCode(err)
 	}
-	if len(late.Late) > 0 {
-		c.Warn("%s", late)
+	if len(result.Late) > 0 { // these nodes do not have the change yet
+		c.Warn("%s", result)
 	}
 	if !change.Delete {
 		c.noteMissingRole(ctx, name)
@@ -123,8 +124,8 @@ func (c *Call) noteMissingRole(ctx context.Context, name string) {
 func (c *Call) newPassword(ctx context.Context, name string) ([]byte, error) {
 	f, ok := c.IO.In.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
-		const most = 64 << 10
-		b, err := io.ReadAll(io.LimitReader(c.IO.In, most))
+		const maxBytes = 64 << 10
+		b, err := io.ReadAll(io.LimitReader(c.IO.In, maxBytes))
 		line, _, _ := bytes.Cut(b, []byte("\n"))
 		return bytes.TrimSuffix(line, []byte("\r")), err
 	}

@@ -34,7 +34,7 @@ func databaseCommands() []*Command {
 	}
 }
 
-func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, verdict error) {
+func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, exitStatus error) {
 	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
@@ -48,10 +48,10 @@ func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, verd
 			return all, exit.With(exit.Error, ErrStatusOnly)
 		}
 		if found.Error != "" || len(found.Skipped) > 0 {
-			verdict = exit.With(exit.Unavailable, ErrStatusOnly)
+			exitStatus = exit.With(exit.Unavailable, ErrStatusOnly)
 		}
 	}
-	return all, verdict
+	return all, exitStatus
 }
 
 func printDatabaseComparisons(c *Call, all []mysql.Comparison) error {
@@ -108,11 +108,11 @@ type rebuilding struct {
 func (r rebuilding) String() string { return r.resource + " on " + r.node }
 
 func (r rebuilding) request(ctx context.Context, task mysql.Task) (mysql.Seeding, error) {
-	now, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
+	progress, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
 	if err != nil {
-		return now, fmt.Errorf("cannot rebuild %v: %w", r, source.WithExitCode(err))
+		return progress, fmt.Errorf("cannot rebuild %v: %w", r, source.WithExitCode(err))
 	}
-	return now, nil
+	return progress, nil
 }
 
 // stageTimeouts limits the wait in the stages that depend on the cluster. The other stages have no limit.
@@ -121,19 +121,19 @@ var stageTimeouts = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Min
 // follow starts the rebuild, and polls and prints its progress until it ends.
 func (r rebuilding) follow(ctx context.Context) error {
 	var last mysql.Seeding
-	var since time.Time
+	var lastChange time.Time
 	for task := mysql.TaskRebuild; ; task = mysql.TaskProgress {
-		now, err := r.request(ctx, task)
+		progress, err := r.request(ctx, task)
 		if err != nil {
 			return err
 		}
-		if now.Stage == "" || now.String() != last.String() {
-			if err := r.reportStage(ctx, now); err != nil || now.Stage == mysql.StageDone {
+		if progress.Stage == "" || progress.String() != last.String() {
+			if err := r.reportStage(ctx, progress); err != nil || progress.Stage == mysql.StageDone {
 				return err
 			}
-			last, since = now, time.Now()
+			last, lastChange = progress, time.Now()
 		}
-		if timeout, bounded := stageTimeouts[now.Stage]; bounded && time.Since(since) > timeout {
+		if timeout, bounded := stageTimeouts[progress.Stage]; bounded && time.Since(lastChange) > timeout {
 			return exit.Errorf(exit.Timeout, `the copy is complete, but %v is not ready yet; the rebuild ends by itself once the instance runs, so see "crm health"`, r)
 		}
 		if !wake.Sleep(ctx, 250*time.Millisecond) {
@@ -142,22 +142,23 @@ func (r rebuilding) follow(ctx context.Context) error {
 	}
 }
 
-// reportStage prints a new stage, or returns the error of a failed one. At StageReady it cleans up the resource.
-func (r rebuilding) reportStage(ctx context.Context, now mysql.Seeding) error {
-	switch now.Stage {
+// reportStage prints a new stage, or returns the error of a failed one. At StageReady it also cleans up the resource's failures,
+// because a replica that has failed to rejoin would otherwise stay stopped.
+func (r rebuilding) reportStage(ctx context.Context, progress mysql.Seeding) error {
+	switch progress.Stage {
 	case "":
-		why := cmp.Or(now.Error, "the daemon there has no record of it any more")
+		why := cmp.Or(progress.Error, "the daemon there has no record of it any more")
 		return fmt.Errorf(`the rebuild of %v has not finished: %s; see "crm health"`, r, display.Folded(why))
 	case mysql.StageFailed:
-		return fmt.Errorf("cannot rebuild %v, so its data is unchanged: %s", r, display.Folded(now.Error))
+		return fmt.Errorf("cannot rebuild %v, so its data is unchanged: %s", r, display.Folded(progress.Error))
 	case mysql.StageDone:
-		r.IO.Printf("Rebuilt %v. The old files are in %s there; delete them when you no longer need them.\n", r, now.Old)
+		r.IO.Printf("Rebuilt %v. The old files are in %s there; delete them when you no longer need them.\n", r, progress.Old)
 		return nil
 	}
-	r.IO.Printf("%s: %v\n", r.node, now)
-	if now.Stage != mysql.StageReady {
+	r.IO.Printf("%s: %v\n", r.node, progress)
+	if progress.Stage != mysql.StageReady {
 		return nil
 	}
-	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node}) // a replica that failed to rejoin stays stopped until then
+	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node})
 	return source.WithExitCode(err)
 }

@@ -18,11 +18,11 @@ func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, localO
 			return nil, "", err
 		}
 		nodes, err = client.Directors(ctx)
-		refused, _ := errors.AsType[*api.Error](err)
+		apiErr, _ := errors.AsType[*api.Error](err)
 		switch {
-		case refused != nil && refused.Code == api.CodeNotConnected:
+		case apiErr != nil && apiErr.Code == api.CodeNotConnected:
 			localOnly = "only the directors on this node were queried: " + source.Message(err)
-		case refused != nil && refused.Code == api.CodeSoftware: // an older daemon answers 404
+		case apiErr != nil && apiErr.Code == api.CodeSoftware: // an older daemon answers 404
 			localOnly = "only the directors on this node were queried: the running daemon is from an older release"
 		default:
 			return nodes, "", source.WithExitCode(err)

@@ -9,7 +9,7 @@ import (
 
 // Draft is a configuration change that a command makes on its own, separate from what the session is editing. The
 // command opens it with [Shell.NewDraft], edits Objects, shows the [Draft.Differences], and commits once. An abandoned
-// Draft changes nothing. It inherits no options, so under --dry-run the command must not commit.
+// Draft changes nothing. A Draft ignores crm's options, so under --dry-run the command itself must skip the commit.
 type Draft struct {
 	Objects *clitext.Draft
 

@@ -18,8 +18,8 @@ import (
 // editSession is the configuration that "crm configure" is editing. Nothing reaches the CIB before [Shell.commit].
 type editSession struct {
 	base  *cib.CIB       // the CIB as it was read
-	from  *clitext.Draft // base's configuration
-	draft *clitext.Draft // from, with the edits applied
+	from  *clitext.Draft // the configuration in base, before any edits
+	draft *clitext.Draft // the configuration with the edits applied
 	// imported is true if XML was loaded. It may come from another cluster, so errors about agents become warnings.
 	imported bool
 	// predecessor is the CIB of the cluster whose running services this one takes over, or nil.
@@ -67,8 +67,11 @@ func (sh *Shell) openEdit(ctx context.Context) (*editSession, error) {
 // commit verifies and writes the edited configuration. Only new errors block it, and force overrides those.
 func (sh *Shell) commit(ctx context.Context, force bool) error {
 	e, err := sh.openEdit(ctx)
-	if err != nil || !e.changed() || sh.opts.dryRun && cib.Equal(e.previewed, e.draft.Configuration()) {
+	if err != nil || !e.changed() {
 		return err
+	}
+	if sh.opts.dryRun && cib.Equal(e.previewed, e.draft.Configuration()) {
+		return nil
 	}
 	conf, err := unmaskSecrets(e.from.Configuration(), e.draft.Configuration())
 	if err != nil {
@@ -121,17 +124,17 @@ func (sh *Shell) verifyChanges(ctx context.Context, e *editSession) error {
 		return nil
 	}
 	before := verify.Check(ctx, e.base.Root(), sh.Agents)
-	fresh := slices.DeleteFunc(found, func(f verify.Finding) bool { return slices.Contains(before, f) })
-	for i := range fresh {
-		if fresh[i].Agent && e.imported {
-			fresh[i].Severity = cib.Warning
+	introduced := slices.DeleteFunc(found, func(f verify.Finding) bool { return slices.Contains(before, f) })
+	for i := range introduced {
+		if introduced[i].Agent && e.imported {
+			introduced[i].Severity = cib.Warning
 		}
-		if fresh[i].Refused && sh.Source.Live() { // in a file it stays a warning
-			fresh[i].Severity = cib.Error
+		if introduced[i].Refused && sh.Source.Live() { // in a file it stays a warning
+			introduced[i].Severity = cib.Error
 		}
 	}
-	sh.WarnOfFindings(fresh)
-	return verify.Error(fresh)
+	sh.WarnOfFindings(introduced)
+	return verify.Error(introduced)
 }
 
 // warningsShown limits how many warnings are printed.
@@ -152,20 +155,20 @@ func (sh *Shell) WarnOfFindings(found []verify.Finding) {
 // are merged. If both touch the same object, the commit is refused unless forced.
 func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CIB, error) {
 	merge := func(root *cib.Element) (_ *cib.Element, err error) {
-		if e.predecessor != nil { // in the same commit, so that no plan sees the rules without the attributes
+		if e.predecessor != nil { // commit its node attributes together with the rules that depend on them
 			if root, err = change.WithAttributesOf(root, e.predecessor); err != nil {
 				return nil, err
 			}
 		}
-		now := clitext.NewDraft(root.Child("configuration"))
-		if cib.Equal(now.Configuration(), e.from.Configuration()) {
+		current := clitext.NewDraft(root.Child("configuration"))
+		if cib.Equal(current.Configuration(), e.from.Configuration()) {
 			return withConfiguration(root, e.draft.Configuration()), nil
 		}
-		if both := conflictingObjects(e, now); len(both) > 0 && !force {
-			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite the cluster's version", strings.Join(both, ", "))
+		if conflicts := conflictingObjects(e, current); len(conflicts) > 0 && !force {
+			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite the cluster's version", strings.Join(conflicts, ", "))
 		}
 		patch := cib.Diff(e.from.Configuration(), e.draft.Configuration())
-		merged, err := patch.Apply(now.Configuration())
+		merged, err := patch.Apply(current.Configuration())
 		if err != nil {
 			return nil, exit.With(exit.Old, fmt.Errorf("the cluster's configuration was changed while you were editing, and your changes no longer apply: %w; run \"refresh\" and edit again", err))
 		}
@@ -174,14 +177,15 @@ func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CI
 	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
 }
 
-// conflictingObjects returns the objects that differ from the original both in this session's draft and in now.
-func conflictingObjects(e *editSession, now *clitext.Draft) []string {
+// conflictingObjects returns the objects that were changed both in this session's draft and in the cluster's current
+// configuration.
+func conflictingObjects(e *editSession, current *clitext.Draft) []string {
 	mine, err1 := e.draft.Select([]string{"changed"}, e.from)
 	myDeleted, err2 := e.from.Select([]string{"changed"}, e.draft) // deleted here, or changed
-	theirs, err3 := now.Select([]string{"changed"}, e.from)
-	theirDeleted, err4 := e.from.Select([]string{"changed"}, now)
+	theirs, err3 := current.Select([]string{"changed"}, e.from)
+	theirDeleted, err4 := e.from.Select([]string{"changed"}, current)
 	if err1 != nil || err2 != nil || err3 != nil || err4 != nil {
-		return nil // "changed" is a valid selection
+		return nil // cannot happen: "changed" is always a valid selection
 	}
 	var both []string
 	for _, id := range append(mine, myDeleted...) {

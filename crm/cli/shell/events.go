@@ -84,7 +84,7 @@ func (c *Call) checkEventFilter(ctx context.Context, client *api.Client, q api.E
 		return noResource(root, q.Resource)
 	}
 	if q.Node != "" && !slices.Contains(nodeNames(root), q.Node) && hasNoEvents(api.EventQuery{Node: q.Node, Last: 1}) {
-		return exit.Errorf(exit.NoSuch, "there is no node %q%s", q.Node, didYouMean(q.Node, nodeNames(root)))
+		return NoSuchNode(q.Node, nodeNames(root))
 	}
 	return nil
 }
@@ -125,21 +125,16 @@ func (c *Call) eventQuery() (q api.EventQuery, err error) {
 
 // timeRange parses the two options named from and to. An option that is not set gives the zero time.
 func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
-	read := func(name string) (at time.Time) {
-		if text, _ := c.Flags.GetString(name); text != "" && err == nil {
-			if at, err = isotime.ParsePast(text, c.Now()); err != nil {
-				err = exit.With(exit.Usage, fmt.Errorf("--%s: %w", name, err))
-			}
-		}
-		return at
+	if since, err = c.timeOption(from); err != nil {
+		return since, until, err
 	}
-	if since, until = read(from), read(to); err != nil {
+	if until, err = c.timeOption(to); err != nil {
 		return since, until, err
 	}
 	if until.IsZero() || !until.Before(since) {
 		return since, until, nil
 	}
-	// ParsePast reads a time of day that is still to come as yesterday's. If the range begins today, use today's.
+	// At 10:00, ParsePast takes "--until 11:00" to mean yesterday. With "--since 9:00" the user means today, so try that.
 	text, _ := c.Flags.GetString(to)
 	year, month, day := c.Now().Date()
 	today, err := isotime.ParsePast(text, time.Date(year, month, day, 23, 59, 59, 0, c.Now().Location()))
@@ -147,6 +142,18 @@ func (c *Call) timeRange(from, to string) (since, until time.Time, err error) {
 		return since, today, nil
 	}
 	return since, until, exit.Errorf(exit.Usage, "--%s is before --%s", to, from)
+}
+
+func (c *Call) timeOption(name string) (time.Time, error) {
+	text, _ := c.Flags.GetString(name)
+	if text == "" {
+		return time.Time{}, nil
+	}
+	at, err := isotime.ParsePast(text, c.Now())
+	if err != nil {
+		return at, exit.With(exit.Usage, fmt.Errorf("--%s: %w", name, err))
+	}
+	return at, nil
 }
 
 func describeRange(q api.EventQuery) string {

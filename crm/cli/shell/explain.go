@@ -31,7 +31,7 @@ func explainFlags(fs *pflag.FlagSet) {
 	fs.Int("tries", explain.DefaultTries, "maximum number of changes to simulate when looking for suggestions; -1 disables suggestions")
 }
 
-// inputFlags declares the options that select a saved scheduler input instead of the present state.
+// inputFlags declares the options that select a saved scheduler input instead of the current state.
 func inputFlags(fs *pflag.FlagSet) {
 	fs.String("input", "", "use the saved scheduler input in `FILE`")
 	fs.Int("transition", 0, "use the saved input for transition `N`")
@@ -54,10 +54,11 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	}
 	splitNotice := c.splitPairNotice(ctx, root)
 	if splitNotice != "" {
-		q.Tries = -1 // no suggestions: a split pair accepts no changes
+		q.Tries = -1 // no suggestions: two nodes that have lost contact accept no changes
 	}
 	answer, err := explain.Ask(q)
-	if answer.Pair = splitNotice; err != nil && splitNotice != "" {
+	answer.Pair = splitNotice
+	if err != nil && splitNotice != "" {
 		c.Warn("%s", splitNotice) // a node that has booted alone knows no resources yet
 	}
 	if err != nil {
@@ -83,8 +84,8 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	return answer, nil
 }
 
-// dropConfirmations removes each suggestion to confirm a fencing that the daemon's problems do not also make. Only the
-// daemon knows whether the lost node still answers.
+// dropConfirmations removes the suggestion to confirm a node's fencing by hand, unless one of the daemon's problems suggests the
+// same. Only the daemon knows whether the lost node still answers, in which case confirming would be unsafe.
 func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
 	for i, f := range fencings {
 		offers := func(p problem.Problem) bool { return p.Fix == problem.Fix{Action: problem.Confirm, Target: f.Node} }
@@ -106,7 +107,7 @@ func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.
 		move, _ := readiness.PredictMove(q.Root, s.Apply(q.Root), q.Now)
 		unready := false
 		for _, p := range objections {
-			cloned := isCloned(q.Root, p.Subject) // clients would reach its instance
+			cloned := isCloned(q.Root, p.Subject) // the clone already runs there, but the move would send clients to it
 			if slices.Contains(move.Starts[s.Node], p.Subject) || cloned {
 				reasons[p.ID()] = true
 				unready = true
@@ -154,7 +155,7 @@ func (c *Call) aboutLiveState() bool {
 // peer is off. It returns "" in all other states, and for a saved input.
 func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
 	if !c.aboutLiveState() || len(nodeNames(root)) > 2 && pair.MachinesIn(root, c.Now()) == nil {
-		return ""
+		return "" // a saved input, or not a two-node cluster
 	}
 	if st, err := c.DaemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {
 		return st.Pair.Sentence
@@ -162,7 +163,7 @@ func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
 	return ""
 }
 
-// schedulerInput returns the CIB and the time to schedule for: from --file, --input or --transition, or the present.
+// schedulerInput returns the CIB and the time to schedule for: from --file, --input or --transition, or else the current ones.
 func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, error) {
 	file, _ := c.Flags.GetString("file")
 	if input, _ := c.Flags.GetString("input"); input != "" {
@@ -191,21 +192,21 @@ func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, err
 	return base.Root(), plannedAt(base.Root(), c.Now()), nil
 }
 
-// parseSchedulerInput parses a saved input. otherwise is the time to use if the input records none.
-func parseSchedulerInput(doc []byte, otherwise time.Time) (*cib.Element, time.Time, error) {
+// parseSchedulerInput parses a saved input. fallback is the time to use if the input records none.
+func parseSchedulerInput(doc []byte, fallback time.Time) (*cib.Element, time.Time, error) {
 	saved, err := cib.ParseCIB(doc)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	return saved.Root(), plannedAt(saved.Root(), otherwise), nil
+	return saved.Root(), plannedAt(saved.Root(), fallback), nil
 }
 
-// plannedAt returns the time in the attribute execution-date of a saved input, or otherwise if there is none.
-func plannedAt(root *cib.Element, otherwise time.Time) time.Time {
+// plannedAt returns the time in the attribute execution-date of a saved input, or fallback if there is none.
+func plannedAt(root *cib.Element, fallback time.Time) time.Time {
 	if at, err := strconv.ParseInt(root.Get("execution-date"), 10, 64); err == nil {
 		return time.Unix(at, 0).UTC()
 	}
-	return otherwise
+	return fallback
 }
 
 // savedInput fetches the input of a transition from the local daemon. If several DC terms used the number, the newest wins.

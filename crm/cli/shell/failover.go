@@ -21,7 +21,7 @@ const failoverRows = 40
 
 // failoverTable renders one row for each service, the worst first.
 func failoverTable(layout incident.Layout, a healthAnswer) string {
-	services := forecast.Wholes(a.Failover)
+	services := forecast.Wholes(a.Failover) // merges each service's parts; Whole() is then the service's name
 	if len(services) == 0 {
 		return ""
 	}
@@ -29,7 +29,7 @@ func failoverTable(layout incident.Layout, a healthAnswer) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nSERVICE\tNODE\tFAILOVER")
 	for _, s := range slices.SortedStableFunc(slices.Values(services), forecast.Compare)[:min(len(services), failoverRows)] {
-		if s.Verdict != forecast.AtRisk { // the subject of AtRisk is already a service
+		if s.Verdict != forecast.AtRisk { // name the cause by its service, not its resource; AtRisk already does
 			s.Cause.Subject = a.index.UnitOrID(s.Cause.Subject)
 		}
 		outlook := s.Outlook()

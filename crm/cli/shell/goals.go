@@ -23,11 +23,13 @@ func withExplainHint(id, what string) string {
 	return id + " " + what + "; run crm explain " + id + " to see why"
 }
 
-// allOf combines the goals of several resources or nodes. ids is a pointer, because callers fill the list later.
-func allOf(ids *[]string, one func(id string) goal) goal {
+// allOf returns the goal that goalFor(id) is reached for every ID. ids is a pointer, because the caller fills the list later,
+// while it edits the CIB.
+func allOf(ids *[]string, goalFor func(id string) goal) goal {
 	return func(s *status.Status) (missed []string) {
 		for _, id := range *ids {
-			missed = append(missed, one(id)(s)...)
+			check := goalFor(id)
+			missed = append(missed, check(s)...)
 		}
 		return missed
 	}
@@ -134,9 +136,9 @@ func fenced(node string) goal {
 
 // regressions compares the status before and after a change. It reports each resource that a new failure has brought
 // down, and each that was disabled or deleted but still runs. Problems that existed before are not reported.
-func regressions(was, is *status.Status) (missed []string) {
-	before := primitivesIn(was, "").byID()
-	for _, p := range primitivesIn(is, "") {
+func regressions(oldStatus, newStatus *status.Status) (missed []string) {
+	before := primitivesIn(oldStatus, "").byID()
+	for _, p := range primitivesIn(newStatus, "") {
 		old, known := before[p.id]
 		switch {
 		case p.down() && !old.down() && p.failures() > old.failures():
@@ -149,9 +151,9 @@ func regressions(was, is *status.Status) (missed []string) {
 }
 
 // newButNotRunning returns the new, enabled resources that do not run. That is no error: constraints may forbid it.
-func newButNotRunning(was, is *status.Status) (ids []string) {
-	before := primitivesIn(was, "").byID()
-	for _, p := range primitivesIn(is, "") {
+func newButNotRunning(oldStatus, newStatus *status.Status) (ids []string) {
+	before := primitivesIn(oldStatus, "").byID()
+	for _, p := range primitivesIn(newStatus, "") {
 		if _, known := before[p.id]; !known && !p.disabled() && !p.healthy() {
 			ids = append(ids, p.id)
 		}

@@ -28,21 +28,22 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	if !to.Live() { // the status in a file is out of date
 		return nil
 	}
-	if gone := subtract(nodeNames(before), nodeNames(after)); len(gone) > 0 && !allow.imported {
-		if err := refuseMemberRemoval(ctx, to, gone); err != nil {
+	if removed := subtract(nodeNames(before), nodeNames(after)); len(removed) > 0 && !allow.imported {
+		if err := refuseMemberRemoval(ctx, to, removed); err != nil {
 			return err
 		}
 	}
-	gone := subtract(resourceIDs(before), append(resourceIDs(after), allow.forceDeleted...))
-	if len(gone) == 0 || allow.force {
+	removed := subtract(resourceIDs(before), append(resourceIDs(after), allow.forceDeleted...))
+	if len(removed) == 0 || allow.force {
 		return nil
 	}
 	s := status.Unpack(before, sh.Now())
-	var running, places []string
-	for _, id := range gone { // containers come before their members
+	var running, descriptions []string
+	for _, id := range removed { // containers come before their members
 		inListedContainer := func(outer string) bool { return contains(s, outer, change.FindResource(s, id)) }
 		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, inListedContainer) {
-			running, places = append(running, id), append(places, id+" is running on "+strings.Join(nodes, ", "))
+			running = append(running, id)
+			descriptions = append(descriptions, id+" is running on "+strings.Join(nodes, ", "))
 		}
 	}
 	if len(running) == 0 {
@@ -53,7 +54,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 		them = "them"
 	}
 	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or remove %[2]s from the configuration anyway with crm -F or \"commit force\"",
-		strings.Join(places, "; "), them, strings.Join(running, " ")), errNotCommitted)
+		strings.Join(descriptions, "; "), them, strings.Join(running, " ")), errNotCommitted)
 }
 
 // refuseMemberRemoval returns an error if one of the nodes is a member: the cluster would put it back at once.

@@ -69,22 +69,22 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	reports := c.checkStandbys(ctx)
-	all, err := c.Source.Problems(ctx)
-	all = standby.Update(all, reports)
+	problems, err := c.Source.Problems(ctx)
+	problems = standby.Update(problems, reports)
 	var outlook forecast.Forecast
-	var noForecast error
+	var forecastErr error
 	switch {
 	case err != nil:
-	case len(all) == 0:
+	case len(problems) == 0:
 		outlook, err = c.awaitForecast(ctx, reports == nil)
 	default:
-		brief, cancel := context.WithTimeout(ctx, forecastTimeout)
+		forecastCtx, cancel := context.WithTimeout(ctx, forecastTimeout)
 		defer cancel()
-		outlook, noForecast = c.Source.Failover(brief, all)
+		outlook, forecastErr = c.Source.Failover(forecastCtx, problems)
 	}
-	a := judgeHealth(all, outlook, reports)
+	a := judgeHealth(problems, outlook, reports)
 	c.describeFailover(ctx, &a)
-	if noForecast != nil {
+	if forecastErr != nil {
 		const gap = "the failovers: systoled has given no forecast"
 		a.NotChecked, a.unchecked = append(a.NotChecked, gap), append(a.unchecked, gap)
 	}
@@ -101,8 +101,8 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrStatusOnly)
 }
 
-// awaitForecast fetches the failover forecast. With mayWait it polls briefly while a condition is unknown, as just
-// after a change.
+// awaitForecast fetches the failover forecast. Just after a change, it is not yet known whether a service is serving or ready to
+// fail over. If mayWait is true, awaitForecast then polls for a few seconds.
 func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Forecast, error) {
 	const firstResultsWithin, pause = 3 * time.Second, 250 * time.Millisecond
 	isUnknown := func(v forecast.Conditions) bool {
@@ -118,27 +118,27 @@ func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Foreca
 }
 
 // judgeHealth computes the result. The state is OK only if there is no problem and all requested checks have finished.
-func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
+func judgeHealth(problems []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
 	gaps := standby.Gaps(reports)
 	for _, gap := range gaps {
 		outlook = outlook.Without(gap.Resource, gap.Node)
 	}
-	a := healthAnswer{Problems: all, Failover: outlook.Services, Conditions: outlook.Conditions}
+	a := healthAnswer{Problems: problems, Failover: outlook.Services, Conditions: outlook.Conditions}
 	unchecked := slices.Concat(gaps, standby.With(reports, readiness.NotChecked))
 	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked, len(all) == 0)...)
+	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked, len(problems) == 0)...)
 	for _, v := range outlook.Conditions {
 		if reports != nil {
 			a.notes = append(a.notes, v.Notes...)
 		}
 	}
 	switch {
-	case len(all) > 0:
-		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
-	case firstFalse(outlook.Conditions) != "":
-		a.State, a.Summary = "WARNING", firstFalse(outlook.Conditions)
+	case len(problems) > 0:
+		a.State, a.Summary = strings.ToUpper(string(problems[0].Severity)), problems[0].Summary
+	case firstFailedCondition(outlook.Conditions) != "":
+		a.State, a.Summary = "WARNING", firstFailedCondition(outlook.Conditions)
 	case len(gaps) > 0:
 		a.State, a.Summary = "UNKNOWN", "The standby checks did not finish"
 	default:
@@ -147,8 +147,9 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	return a
 }
 
-// firstFalse returns the evidence of the first false condition, or "". Such a fault may not be listed as a problem yet.
-func firstFalse(all []forecast.Conditions) string {
+// firstFailedCondition returns the evidence for the first service that is not serving or not ready to fail over, or "". The daemon may not
+// have listed such a fault as a problem yet.
+func firstFailedCondition(all []forecast.Conditions) string {
 	for _, v := range all {
 		for _, c := range []forecast.Condition{v.Serving, v.Ready} {
 			if c.Status == forecast.ConditionFalse {
@@ -209,17 +210,17 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	}
 	s := status.Unpack(doc.Root(), c.Now())
 	index, ev := catalog.NewIndex(s), s.Evaluator()
-	index.NameServices(a.Problems) // those of --check have none yet
+	index.NameServices(a.Problems) // the problems found by --check do not name their services yet
 	a.index, a.captions = index, map[string]string{}
 	for _, v := range index.Services {
 		a.captions[v.Name] = v.Caption(ev)
 	}
-	var promised []string
+	var canFailOver []string
 	for _, part := range (forecast.Forecast{Services: a.Failover}).With(forecast.Ready, forecast.Manual) {
-		promised = append(promised, part.Name)
+		canFailOver = append(canFailOver, part.Name)
 	}
-	if promised != nil && c.Source.Live() {
-		a.Basis = drill.ResultsIn(s).Basis(index, promised)
+	if canFailOver != nil && c.Source.Live() {
+		a.Basis = drill.ResultsIn(s).Basis(index, canFailOver)
 	}
 }
 
@@ -253,7 +254,7 @@ func printHealth(c *Call, a healthAnswer) error {
 		layout.Brief = true
 		text = incidentsText(layout, a) + `"crm health | less" shows all details.` + "\n"
 	}
-	if !c.IO.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
+	if !c.IO.Terminal { // Nagios takes "|" for the start of performance data; a terminal keeps it, so that commands can be copied
 		text = strings.ReplaceAll(text, "|", "¦")
 	}
 	c.IO.Printf("%s", text)
@@ -264,14 +265,14 @@ func printHealth(c *Call, a healthAnswer) error {
 func incidentsText(layout incident.Layout, a healthAnswer) string {
 	all := incident.Group(a.Problems)
 	text := layout.Wrap("", a.State+": "+a.Summary)
-	for i, in := range all {
+	for i, inc := range all {
 		switch {
 		case i == 0 && a.Summary == a.Problems[0].Summary:
-			text = layout.Wrap("", incident.Lead(all)) + layout.Body(in)
-		case layout.Brief && in.Severity != problem.Critical:
-			text += layout.Headline(in)
+			text = layout.Wrap("", incident.Lead(all)) + layout.Body(inc)
+		case layout.Brief && inc.Severity != problem.Critical:
+			text += layout.Headline(inc)
 		default:
-			text += "\n" + layout.Text(in)
+			text += "\n" + layout.Text(inc)
 		}
 	}
 	return text
@@ -308,13 +309,13 @@ func (c *Call) PrintProblems(all []problem.Problem, warnings []string) {
 	for _, w := range problem.Unquoted(all, warnings) {
 		fmt.Fprint(c.IO.Err, layout.Wrap("", "WARNING: "+w))
 	}
-	for _, in := range slices.Backward(incident.Group(all)) {
-		layout.Brief = c.IO.Terminal && in.Severity == problem.Critical
-		text := layout.Text(in)
+	for _, inc := range slices.Backward(incident.Group(all)) {
+		layout.Brief = c.IO.Terminal && inc.Severity == problem.Critical
+		text := layout.Text(inc)
 		if height > 0 && strings.Count(text, "\n") >= height {
-			text += layout.Headline(in)
+			text += layout.Headline(inc) // the first line has scrolled off the screen, so repeat it
 		}
-		if in.Severity == problem.Critical {
+		if inc.Severity == problem.Critical {
 			c.IO.Printf("\n%s", text)
 		} else {
 			fmt.Fprint(c.IO.Err, text)

@@ -3,8 +3,6 @@ package shell
 import (
 	"fmt"
 	"strings"
-
-	"github.com/spf13/pflag"
 )
 
 // This file prints "crm help", from the fields of each [Command].
@@ -14,7 +12,6 @@ New here?            Run "crm cluster init --start", join the other machine as
                      it says, and choose a service from "crm template list".
 `
 
-// help prints what a command does and how to call it.
 func (sh *Shell) help(c *Command) error {
 	out := sh.IO
 	if c.parent == nil {
@@ -29,9 +26,9 @@ func (sh *Shell) help(c *Command) error {
 	if len(c.Aliases) > 0 {
 		out.Printf("Aliases: %s\n", strings.Join(c.Aliases, ", "))
 	}
-	for _, ch := range c.helpSections() {
-		out.Printf("\n%s:\n", ch.title)
-		for _, s := range ch.commands {
+	for _, section := range c.helpSections() {
+		out.Printf("\n%s:\n", section.title)
+		for _, s := range section.commands {
 			out.Printf("%s\n", s.entry())
 		}
 	}
@@ -63,20 +60,10 @@ func (c *Command) entry() string {
 }
 
 func (c *Command) optionUsages() string {
-	fs := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	if c.parent == nil {
 		return globalFlags(&settings{}).FlagUsages()
 	}
-	if c.Changes {
-		fs.Bool("dry-run", false, "show what the cluster would do, without committing anything")
-	}
-	if c.Flags != nil {
-		c.Flags(fs)
-	}
-	if c.Shows != nil {
-		outputFlag(fs)
-	}
-	return fs.FlagUsages()
+	return c.flagSet(new(bool)).FlagUsages()
 }
 
 func indent(s string) string {

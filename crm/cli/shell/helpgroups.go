@@ -53,14 +53,14 @@ type helpSection struct {
 func (c *Command) helpSections() []helpSection {
 	var all []helpSection
 	rest, restTitle := c.public(), "Commands"
-	for _, t := range helpGroups[strings.Join(c.path(), " ")] {
-		ch := helpSection{title: t.title}
-		for name := range strings.SplitSeq(t.names, ", ") {
+	for _, group := range helpGroups[strings.Join(c.path(), " ")] {
+		section := helpSection{title: group.title}
+		for name := range strings.SplitSeq(group.names, ", ") {
 			i := slices.IndexFunc(rest, func(s *Command) bool { return s.Name == name })
-			ch.commands = append(ch.commands, rest[i])
+			section.commands = append(section.commands, rest[i])
 			rest = slices.Delete(rest, i, i+1)
 		}
-		all = append(all, ch)
+		all = append(all, section)
 		restTitle = "Other commands"
 	}
 	if len(rest) > 0 {

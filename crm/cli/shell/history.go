@@ -11,7 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/exit"
-	"systole/crm/redact"
+
 	"systole/crm/view/display"
 )
 
@@ -106,29 +106,28 @@ type difference struct {
 }
 
 func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]difference, error) {
-	gone, err := from.Select([]string{"changed"}, to)
+	changedOrDeleted, err := from.Select([]string{"changed"}, to)
 	if err != nil {
 		return nil, err
 	}
-	added, err := to.Select([]string{"changed"}, from)
+	changedOrAdded, err := to.Select([]string{"changed"}, from)
 	if err != nil {
 		return nil, err
 	}
-	ids := slices.Concat(gone, added)
+	ids := slices.Concat(changedOrDeleted, changedOrAdded)
 	slices.Sort(ids)
-	secrets := map[*clitext.Draft]redact.Secrets{from: sh.secrets(ctx, from), to: sh.secrets(ctx, to)}
+	fromOptions := clitext.ShowOptions{Secrets: sh.secrets(ctx, from)}
+	toOptions := clitext.ShowOptions{Secrets: sh.secrets(ctx, to)}
 	var all []difference
 	for _, id := range slices.Compact(ids) {
 		d := difference{ID: id}
-		for _, side := range []struct {
-			has  []string
-			in   *clitext.Draft
-			text *string
-		}{{gone, from, &d.Before}, {added, to, &d.After}} {
-			if !slices.Contains(side.has, id) {
-				continue
+		if slices.Contains(changedOrDeleted, id) {
+			if d.Before, err = from.Show([]string{id}, nil, fromOptions); err != nil {
+				return nil, err
 			}
-			if *side.text, err = side.in.Show([]string{id}, nil, clitext.ShowOptions{Secrets: secrets[side.in]}); err != nil {
+		}
+		if slices.Contains(changedOrAdded, id) {
+			if d.After, err = to.Show([]string{id}, nil, toOptions); err != nil {
 				return nil, err
 			}
 		}
@@ -156,7 +155,7 @@ func describeDifferences(all []difference) string {
 	return text.String()
 }
 
-// configureRollback replaces the draft with an old configuration, but keeps the present nodes.
+// configureRollback replaces the draft with an old configuration, but keeps the current nodes.
 func configureRollback(ctx context.Context, c *Call) error {
 	old, err := c.atVersion(ctx, c.Args[0])
 	if err != nil {

@@ -66,17 +66,17 @@ func piranhaFlags(fs *pflag.FlagSet) {
 }
 
 // importWith makes an import command from a converter. The command prints the report, and writes or loads the result.
-func importWith(read func(*Call) (importer.Result, error)) func(context.Context, *Call) error {
+func importWith(convert func(*Call) (importer.Result, error)) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		load, _ := c.Flags.GetBool("load")
 		output, _ := c.Flags.GetString("output")
 		if load && output != "" {
 			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; to review the configuration first, write it to a file with -o, then load the file with crm -f")
 		}
-		if err := c.RefuseDryRun(); err != nil && output != "" {
+		if err := c.RefuseDryRun(); err != nil && output != "" { // a dry run must not write a file
 			return err
 		}
-		r, err := readCancelable(ctx, func() (importer.Result, error) { return read(c) })
+		r, err := readCancelable(ctx, func() (importer.Result, error) { return convert(c) })
 		if err != nil {
 			return err
 		}
@@ -117,11 +117,11 @@ func importWith(read func(*Call) (importer.Result, error)) func(context.Context,
 func printCrashOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) error {
 	draft := clitext.NewDraft(nil)
 	if loaded && !c.opts.dryRun {
-		now, err := c.Source.Read(ctx)
+		current, err := c.Source.Read(ctx)
 		if err != nil {
 			return err
 		}
-		draft.Replace(now.Configuration())
+		draft.Replace(current.Configuration())
 		r.Nodes = nil
 	} else if err := draft.Load(r.Config.Text(), clitext.LoadUpdate); err != nil {
 		c.Warn("the result needs editing before it can be loaded: %v", err)
@@ -176,17 +176,17 @@ func loadImported(ctx context.Context, c *Call, config importer.Config) error {
 
 func importKeepalived(c *Call) (importer.Result, error) {
 	var sources []keepalived.Source
-	_, noAccount := user.Lookup(keepalived.ScriptAccount)
+	_, lookupErr := user.Lookup(keepalived.ScriptAccount)
 	for _, arg := range c.Args {
 		node, name, named := strings.Cut(arg, "=")
-		if _, err := os.Stat(arg); err == nil || !named {
+		if _, err := os.Stat(arg); err == nil || !named { // the name of an existing file may contain "="
 			node, name = "", arg
 		}
 		f, err := importFile(c, name, importer.Keepalived)
 		if err != nil {
 			return importer.Result{}, err
 		}
-		sources = append(sources, keepalived.Source{File: f, Node: node, Open: includeOpener(node, f.Name), HasScriptAccount: noAccount == nil})
+		sources = append(sources, keepalived.Source{File: f, Node: node, Open: includeOpener(node, f.Name), HasScriptAccount: lookupErr == nil})
 	}
 	if beside, _ := c.Flags.GetBool("beside"); beside {
 		return keepalived.Beside(sources...), nil

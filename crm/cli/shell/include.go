@@ -60,16 +60,18 @@ func resolveInclude(top, from, name string, copied bool) (pattern string, guesse
 		return filepath.Join(filepath.Dir(from), name), false, nil
 	}
 	dir := filepath.Dir(top)
-	here, err := filepath.Abs(dir)
-	if err != nil || strings.HasPrefix(name, here+"/") || strings.HasPrefix(here, "/etc/") { // top is the original, not a copy
+	absDir, err := filepath.Abs(dir)
+	if err != nil || strings.HasPrefix(name, absDir+"/") || strings.HasPrefix(absDir, "/etc/") { // top is the original, not a copy
 		return name, false, nil
 	}
 	for _, configDir := range configDirs {
 		rest, below := strings.CutPrefix(name, configDir)
-		if beside := filepath.Join(dir, rest); below && (len(matches(beside)) > 0 || mayBeEmpty(beside)) {
+		beside := filepath.Join(dir, rest)
+		if below && (len(matches(beside)) > 0 || mayBeEmpty(beside)) {
 			return beside, false, nil
 		}
 	}
+	// Try ever shorter ends of the path next to the including file: for /a/b/c, first a/b/c, then b/c, then c.
 	for tail := name; tail != ""; _, tail, _ = strings.Cut(strings.TrimPrefix(tail, "/"), "/") {
 		// A pattern that matches the including file itself was meant for another directory.
 		beside := filepath.Join(filepath.Dir(from), tail)
@@ -134,12 +136,14 @@ func expandBraces(pattern string) []string {
 		case c == ',' && depth == 1:
 			parts, start = append(parts, pattern[start:i]), i+1
 		case c == '}':
-			if depth--; depth > 0 {
+			depth--
+			if depth > 0 {
 				continue
 			}
 			var out []string
 			for _, part := range append(parts, pattern[start:i]) {
-				if out = append(out, expandBraces(pattern[:open]+part+pattern[i+1:])...); len(out) > maxBraces {
+				out = append(out, expandBraces(pattern[:open]+part+pattern[i+1:])...)
+				if len(out) > maxBraces {
 					return out[:maxBraces]
 				}
 			}

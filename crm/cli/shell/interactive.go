@@ -33,7 +33,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 		_, _ = line.ReadHistory(strings.NewReader(strings.Join(lines, "")))               // a damaged history is no reason not to start
 	}
 	for !sh.quit && ctx.Err() == nil {
-		text, err := sh.prompted(line)
+		text, err := sh.readLogicalLine(line)
 		switch {
 		case errors.Is(err, liner.ErrPromptAborted):
 			continue
@@ -46,7 +46,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 		if strings.TrimSpace(text) != "" && !mayContainSecret(text) {
 			line.AppendHistory(strings.ReplaceAll(text, "\\\n", " "))
 		}
-		sh.typedLine(ctx, text)
+		sh.runTypedLine(ctx, text)
 	}
 	if err := os.MkdirAll(filepath.Dir(history), 0o700); err == nil {
 		if f, err := os.OpenFile(history, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600); err == nil {
@@ -57,8 +57,8 @@ func (sh *Shell) interactive(ctx context.Context) error {
 	return nil
 }
 
-// prompted reads one logical line. A trailing backslash continues it.
-func (sh *Shell) prompted(line *liner.State) (string, error) {
+// readLogicalLine prompts for a line, and for further lines while it ends with a backslash.
+func (sh *Shell) readLogicalLine(line *liner.State) (string, error) {
 	text, err := line.Prompt(sh.prompt())
 	for err == nil && strings.HasSuffix(text, "\\") {
 		var more string
@@ -68,8 +68,8 @@ func (sh *Shell) prompted(line *liner.State) (string, error) {
 	return text, err
 }
 
-// typedLine runs the commands of a typed line. It prints errors, and the session continues.
-func (sh *Shell) typedLine(ctx context.Context, text string) {
+// runTypedLine runs the commands of a typed line. It prints errors, and the session continues.
+func (sh *Shell) runTypedLine(ctx context.Context, text string) {
 	statements, err := clitext.Statements(text)
 	if err != nil {
 		sh.PrintError(err)
@@ -125,22 +125,22 @@ func (sh *Shell) completeLine(ctx context.Context, text string) (head string, ca
 
 // candidates returns the completions for the word that follows words.
 func (sh *Shell) candidates(ctx context.Context, words []string) []string {
-	at := sh.level
+	cmd := sh.level
 	for i, w := range words {
-		if two := at.twoWordCommand(words[i:]); two != nil {
-			return two.argument(ctx, sh, words[i+2:])
+		if twoWord := cmd.twoWordCommand(words[i:]); twoWord != nil {
+			return twoWord.argument(ctx, sh, words[i+2:])
 		}
-		next, err := at.child(w)
+		next, err := cmd.child(w)
 		if err != nil {
 			return nil
 		}
-		at = next
-		if !at.isLevel() {
-			return at.argument(ctx, sh, words[i+1:])
+		cmd = next
+		if !cmd.isLevel() {
+			return cmd.argument(ctx, sh, words[i+1:])
 		}
 	}
-	list := at.visible()
-	if at.parent != nil || len(words) == 0 {
+	list := cmd.visible()
+	if cmd.parent != nil || len(words) == 0 {
 		list = append(list, "help", "up", "quit", "cd", "ls")
 	}
 	return list

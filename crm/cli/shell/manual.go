@@ -67,7 +67,7 @@ func section(b *strings.Builder, level *Command) {
 		}
 	}
 	for _, c := range list {
-		if c.isLevel() && !(level.Name == "configure") { // cib and ra are described at the top
+		if c.isLevel() && level.Name != "configure" { // "configure cib" and "configure ra" repeat top-level commands
 			fmt.Fprintf(b, ".SS %s\n%s\n", troff("crm "+strings.Join(c.path(), " ")), troff(c.Short+"."))
 			section(b, c)
 		}
@@ -86,11 +86,8 @@ func literal(b *strings.Builder, text string) {
 	b.WriteString(".fi\n.RE\n")
 }
 
-// troff escapes text for troff.
 func troff(s string) string {
-	s = strings.ReplaceAll(s, `\`, `\e`)
-	s = strings.ReplaceAll(s, "-", `\-`)
-	s = strings.ReplaceAll(s, "…", "...")
+	s = strings.NewReplacer(`\`, `\e`, "-", `\-`, "…", "...").Replace(s)
 	if strings.HasPrefix(s, ".") || strings.HasPrefix(s, "'") {
 		s = `\&` + s
 	}

@@ -21,27 +21,31 @@ func mayContainSecret(line string) bool {
 	words := strings.Fields(line)
 	for i, w := range words {
 		name, value, assigned := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
-		afterSet := i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set" // "param db set password x", "secret set db password x"
-		given := assigned && value != "" || afterSet
-		if given && redact.Named(name) {
+		// The value follows as a separate word in "param db set password x" and "secret set db password x".
+		afterSet := i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set"
+		hasValue := assigned && value != "" || afterSet
+		if hasValue && redact.Named(name) { // the name is that of a secret, such as "password"
 			return true
 		}
-		if w == "set" && i > 0 && words[i-1] == "secret" || w == "webhook" && strings.Contains(line, "http") {
+		setsSecret := w == "set" && i > 0 && words[i-1] == "secret"
+		hasWebhookURL := w == "webhook" && strings.Contains(line, "http") // such a URL may contain a token
+		if setsSecret || hasWebhookURL {
 			return true
 		}
 	}
 	return redact.Text(line) != line
 }
 
-// secrets returns the values to mask when d is printed. If agent metadata is unavailable, it goes by parameter names.
+// secrets returns the values to mask when d is printed. The cluster's operation history, or else the agents' metadata, says which
+// parameters are private. Without either, secrets are recognized by their parameter names.
 func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
-	var now *cib.Element
+	var current *cib.Element
 	if sh.edit != nil {
-		now = sh.edit.base.Root()
+		current = sh.edit.base.Root()
 	} else if c, err := sh.Source.ReadLocal(ctx); err == nil {
-		now = c.Root()
+		current = c.Root()
 	}
-	return redact.Find(d.Configuration(), redact.Recorded(now, func(agent resources.AgentID) []string {
+	return redact.Find(d.Configuration(), redact.Recorded(current, func(agent resources.AgentID) []string {
 		m, err := sh.Agents.Metadata(ctx, agent)
 		if err != nil {
 			return nil
@@ -53,55 +57,57 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 // unmaskSecrets replaces each masked value in edited, as printed by "configure show", with the real value from before.
 // It returns an error if the real value is missing or ambiguous.
 func unmaskSecrets(before, edited *cib.Element) (*cib.Element, error) {
-	known := map[string][]string{}
-	mapNVPairs(before, "", func(place, condition string, nv *cib.Element) *cib.Element {
-		known[place] = append(known[place], nv.Get("value"))
-		known[place+condition] = append(known[place+condition], nv.Get("value"))
+	originals := map[string][]string{}
+	mapNVPairs(before, "", func(key, condition string, nv *cib.Element) *cib.Element {
+		originals[key] = append(originals[key], nv.Get("value"))
+		originals[key+condition] = append(originals[key+condition], nv.Get("value"))
 		return nv
 	})
-	lost := ""
-	edited = mapNVPairs(edited, "", func(place, condition string, nv *cib.Element) *cib.Element {
+	unresolved := ""
+	edited = mapNVPairs(edited, "", func(key, condition string, nv *cib.Element) *cib.Element {
 		if nv.Get("value") != redact.Masked {
 			return nv
 		}
-		for _, values := range [][]string{known[place+condition], known[place]} {
+		// Prefer the value from the set with the same rule. If the user has edited the rule, take it from any set.
+		for _, values := range [][]string{originals[key+condition], originals[key]} {
 			if distinct := slices.Compact(slices.Clone(values)); len(distinct) == 1 {
 				return nv.With("value", distinct[0])
 			}
 		}
-		lost = strings.TrimPrefix(place, "/")
+		unresolved = strings.TrimPrefix(key, "/")
 		return nv
 	})
-	if lost != "" {
-		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; enter the real value, or use a file written by crm configure save", lost)
+	if unresolved != "" {
+		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; enter the real value, or use a file written by crm configure save", unresolved)
 	}
 	return edited, nil
 }
 
-// mapNVPairs replaces every <nvpair> and alert <recipient> below e with the result of f. place identifies the value
-// across an edit, which may regenerate the IDs of sets: it consists of the object, the operation if any, and the name,
-// as in "db password". Recipient IDs are numbered by position, so their place includes the number of recipients.
-func mapNVPairs(e *cib.Element, place string, f func(place, condition string, nv *cib.Element) *cib.Element) *cib.Element {
+// mapNVPairs replaces every <nvpair> and alert <recipient> below e with the result of f. f receives a key that identifies the
+// value before and after an edit, which element IDs cannot do, because an edit may regenerate them. The key consists of the
+// object, the operation if any, and the name, as in "db password". f also receives the [conditionOf] the value's set.
+func mapNVPairs(e *cib.Element, key string, f func(key, condition string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {
-	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration":
+	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration": // these add nothing to the key
 	case "recipient":
-		e = f(e.ID()+place, "", e)
-		place = e.ID()
+		e = f(e.ID()+key, "", e)
+		key = e.ID()
 	case "op":
-		place += " " + e.Get("name") + " " + e.Get("interval")
+		key += " " + e.Get("name") + " " + e.Get("interval")
 	default:
-		place = e.ID()
+		key = e.ID()
 	}
 	for i, c := range e.Children() {
 		if c.Name() == "nvpair" {
-			e = e.ReplaceChild(i, f(place+" "+c.Get("name"), conditionOf(e), c))
+			e = e.ReplaceChild(i, f(key+" "+c.Get("name"), conditionOf(e), c))
 			continue
 		}
-		at := place
+		childKey := key
 		if c.Name() == "recipient" {
-			at = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
+			// Recipients' IDs are numbered by position, so an ID means the same recipient only if the count is unchanged.
+			childKey = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
 		}
-		e = e.ReplaceChild(i, mapNVPairs(c, at, f))
+		e = e.ReplaceChild(i, mapNVPairs(c, childKey, f))
 	}
 	return e
 }

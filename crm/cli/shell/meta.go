@@ -15,11 +15,11 @@ import (
 // This file sets meta attributes of resources, such as target-role for "crm resource start" and "stop".
 
 // changeEach applies edit, in one commit, to each resource that words name. It returns their IDs and the new CIB, which
-// is nil if nothing was committed. wanted, if not nil, gives the goal that -w checks for each resource.
-func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) goal) (ids []string, after *cib.Element, err error) {
+// is nil if nothing was committed. goalFor, if not nil, gives the goal that -w checks for each resource.
+func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), goalFor func(id string) goal) (ids []string, after *cib.Element, err error) {
 	var goals []goal
-	if wanted != nil {
-		goals = append(goals, allOf(&ids, wanted))
+	if goalFor != nil {
+		goals = append(goals, allOf(&ids, goalFor))
 	}
 	err = c.update(ctx, c.name, func(root *cib.Element) (_ *cib.Element, err error) {
 		ids = expandNames(root, words)
@@ -34,14 +34,14 @@ func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *c
 		after = root
 		return root, nil
 	}, goals...)
-	if err != nil && exit.Of(err) != exit.Unsatisfied {
+	if err != nil && exit.Of(err) != exit.Unsatisfied { // Unsatisfied: the change was committed, but -w found a missed goal
 		return nil, nil, err
 	}
 	return ids, after, err
 }
 
 // setRole makes the command start, stop, promote or demote, which sets target-role.
-func setRole(role string, wanted func(id string) goal) func(context.Context, *Call) error {
+func setRole(role string, goalFor func(id string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		ids, after, err := c.changeEach(ctx, c.Args, func(root *cib.Element, id string) (_ *cib.Element, err error) {
 			if role == "Promoted" || role == "Unpromoted" {
@@ -50,7 +50,7 @@ func setRole(role string, wanted func(id string) goal) func(context.Context, *Ca
 				}
 			}
 			return withMeta(root, id, "target-role", role, nil, c.Now())
-		}, wanted)
+		}, goalFor)
 		c.warnIfUnmanaged(after, ids)
 		return err
 	}
@@ -70,41 +70,42 @@ func promotable(root *cib.Element, id string, now time.Time) (string, error) {
 	return r.Outermost().ID, nil
 }
 
-// metaOwner returns the element that holds a resource's meta attributes: its clone if it is directly in one, or else
-// itself.
+// metaOwner returns the element that holds a resource's meta attributes: its clone if it is directly in one, or else itself.
 func metaOwner(root *cib.Element, id string) (*cib.Element, error) {
-	if _, in := change.Resource(root, id); in != nil && (in.Name() == "clone" || in.Name() == "master") {
-		return in, nil
+	if _, parent := change.Resource(root, id); parent != nil && (parent.Name() == "clone" || parent.Name() == "master") {
+		return parent, nil
 	}
 	return mustExist(root, id)
 }
 
-// withMeta sets a meta attribute of a resource, and deletes the members' own values, which would override it. A member
-// that is not directly in a clone keeps its value if spare returns true for it. spare may be nil.
-func withMeta(root *cib.Element, id, name, value string, spare func(value string) bool, now time.Time) (*cib.Element, error) {
-	top, err := metaOwner(root, id)
+// withMeta sets a meta attribute of a resource. In a group or clone it also deletes the members' own values, which would override
+// the new one. If keeps is not nil and returns true for a member's value, that value stays, unless the member is directly in a
+// clone.
+func withMeta(root *cib.Element, id, name, value string, keeps func(value string) bool, now time.Time) (*cib.Element, error) {
+	owner, err := metaOwner(root, id)
 	if err != nil {
 		return nil, err
 	}
-	if top.Name() == "primitive" {
-		return putMeta(root, top.ID(), name, value, now), nil
+	if owner.Name() == "primitive" {
+		return putMeta(root, owner.ID(), name, value, now), nil
 	}
 	var members []string
 	v := effective.Read(root, now)
 	for _, r := range v.Resources() {
-		if !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == top.ID() }) {
+		if !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == owner.ID() }) {
 			continue
 		}
-		own, _ := metaOwner(root, r.ID)
+		memberOwner, _ := metaOwner(root, r.ID)
 		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); pair == nil {
 			continue
 		}
-		if spare != nil && own.ID() == r.ID && spare(v.Meta(r)[name]) {
+		if keeps != nil && memberOwner.ID() == r.ID && keeps(v.Meta(r)[name]) {
 			continue
 		}
-		members, root = append(members, r.ID), dropMeta(root, r.ID, name)
+		members = append(members, r.ID)
+		root = dropMeta(root, r.ID, name)
 	}
-	root = putMeta(root, top.ID(), name, value, now)
+	root = putMeta(root, owner.ID(), name, value, now)
 	v = effective.Read(root, now)
 	for _, id := range members { // a value from a template or an id-ref cannot be deleted here, so override it
 		if r, _ := v.Resource(id); v.Meta(r)[name] != value {
@@ -117,15 +118,15 @@ func withMeta(root *cib.Element, id, name, value string, spare func(value string
 // putMeta sets a meta attribute of a resource, if possible in an existing set that no other object refers to.
 func putMeta(root *cib.Element, id, name, value string, now time.Time) *cib.Element {
 	e, _ := change.Resource(root, id)
-	at := change.ResourceAttr("meta_attributes", id, name)
-	at.Private = true
+	attr := change.ResourceAttr("meta_attributes", id, name)
+	attr.Private = true
 	for set := range e.Each("meta_attributes") {
 		if set.Child("rule") == nil && set.ID() != "" {
-			at.Default = set.ID()
+			attr.Default = set.ID()
 			break
 		}
 	}
-	return change.Put(root, e, at, value, nil, now)
+	return change.Put(root, e, attr, value, nil, now)
 }
 
 func dropMeta(root *cib.Element, id, name string) *cib.Element {

@@ -57,28 +57,28 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	f := &monitor.Snapshot{Board: v.Board(), Calm: health.HealthyHeadline(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
-	f.Farm = lvs.FarmText(v.Status)
-	if f.Status, err = client.Status(ctx); err != nil {
+	snapshot := &monitor.Snapshot{Board: v.Board(), HealthyHeadline: health.HealthyHeadline(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	snapshot.Farm = lvs.FarmText(v.Status)
+	if snapshot.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.WithExitCode(err)))
 	}
-	if f.Problems, err = c.Source.Problems(ctx); err != nil {
+	if snapshot.Problems, err = c.Source.Problems(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	f.Failover = client.FailoverSummary(ctx, f.Status)
-	if f.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
-		f.Events = nil // a daemon of an older release
+	snapshot.Failover = client.FailoverSummary(ctx, snapshot.Status)
+	if snapshot.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
+		snapshot.Events = nil // an older daemon does not offer events
 	}
-	return f, nil
+	return snapshot, nil
 }
 
 // fetchDirectors returns the LVS directors of all nodes, and a message if the list is incomplete.
 func (c *Call) fetchDirectors(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
-	nodes, alone, err := c.Directors(ctx)
+	nodes, localOnly, err := c.Directors(ctx)
 	if err != nil {
 		return nil, "the directors were not queried: " + source.Message(err)
 	}
-	return nodes, alone
+	return nodes, localOnly
 }
 
 // runCaptured runs another crm command on the same cluster, and returns its combined output.

@@ -11,8 +11,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file resolves the resource names on a command line, including tags and patterns, and words the errors for wrong
-// ones.
+// This file resolves the resource names on a command line, including tags and patterns, and builds the errors for unknown names.
 
 // mustExist returns the element of a configured resource, or an error that suggests a similar name.
 func mustExist(root *cib.Element, id string) (*cib.Element, error) {
@@ -49,7 +48,8 @@ func resourceForUnit(root *cib.Element, unit string) string {
 			continue
 		}
 		name := strings.TrimSuffix(e.Get("type"), ".service")
-		if family, _, _ := strings.Cut(name, "@"); slices.Contains([]string{name, family}, strings.TrimSuffix(unit, ".service")) {
+		template, _, _ := strings.Cut(name, "@")
+		if slices.Contains([]string{name, template}, strings.TrimSuffix(unit, ".service")) {
 			return id
 		}
 	}

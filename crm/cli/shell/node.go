@@ -86,9 +86,8 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// setNodeFlag makes a command that sets an attribute, such as standby, on nodes. wanted gives the goals of -w for each
-// node.
-func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) func(context.Context, *Call) error {
+// setNodeFlag returns a command that sets an attribute, such as standby, on nodes. goalMakers give each node's goals for -w.
+func setNodeFlag(comment, name, value string, goalMakers ...func(node string) goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		lifetime := ""
 		if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
@@ -109,8 +108,8 @@ func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) 
 			return err
 		}
 		var goals []goal
-		for _, w := range wanted {
-			goals = append(goals, allOf(&nodes, w))
+		for _, goalFor := range goalMakers {
+			goals = append(goals, allOf(&nodes, goalFor))
 		}
 		edit := func(root *cib.Element) (*cib.Element, error) {
 			for _, node := range nodes {
@@ -122,7 +121,7 @@ func setNodeFlag(comment, name, value string, wanted ...func(node string) goal) 
 			}
 			return root, nil
 		}
-		if vacates := name == "standby" && cib.True(value); vacates {
+		if name == "standby" && cib.True(value) { // the resources will move off the nodes
 			if err := c.precheckMove(ctx, edit); err != nil {
 				return err
 			}
@@ -160,7 +159,7 @@ func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
 	clearPermanent := setNodeFlag(comment, name, "off")
 	return func(ctx context.Context, c *Call) error {
 		err := c.withoutWait(func() error { return clearPermanent(ctx, c) })
-		if exit.Of(err) == exit.Quorum && c.onlyTemporary(ctx, name) {
+		if exit.Of(err) == exit.Quorum && c.transientClearSuffices(ctx, name) {
 			err = nil
 		}
 		if err != nil || c.opts.dryRun {
@@ -187,9 +186,9 @@ func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
 	}
 }
 
-// onlyTemporary reports whether only a transient attribute needs clearing, which works without quorum: this node of a
-// pair is waiting for its peer, and the permanent attribute is not true on any of the named nodes.
-func (c *Call) onlyTemporary(ctx context.Context, name string) bool {
+// transientClearSuffices reports whether clearing only the transient attribute is enough, which works without quorum. That is the case if
+// this node of a two-node cluster has lost contact with its peer, and no named node has the permanent attribute set to true.
+func (c *Call) transientClearSuffices(ctx context.Context, name string) bool {
 	nodes, err := c.nodesNamed(ctx)
 	if err != nil || !c.Source.PairWaits(ctx) {
 		return false
@@ -279,7 +278,6 @@ func nodeShow(ctx context.Context, c *Call) error {
 // file, so the daemon is asked instead.
 const pacemakersCIB = "/var/lib/pacemaker/cib/cib.xml"
 
-// nodeServer returns the addresses of nodes.
 func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
 	base, err := c.Source.ReadLocal(ctx)
 	if c.Source.Place().Path == pacemakersCIB && exit.Of(err) == exit.NoSuch {
@@ -292,17 +290,15 @@ func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
 	if len(names) == 0 {
 		names = nodeNames(base.Root())
 	}
-	known := map[string]string{}
-	if client, err := c.Source.Client(); err == nil {
-		if st, err := client.Status(ctx); err == nil {
-			for _, n := range st.Nodes {
-				known[n.Name], _, _ = strings.Cut(n.Address, ":")
-			}
+	addresses := map[string]string{}
+	if st, err := c.DaemonStatus(ctx); err == nil {
+		for _, n := range st.Nodes {
+			addresses[n.Name], _, _ = strings.Cut(n.Address, ":")
 		}
 	}
 	var all []nodeAddress
 	for _, name := range names {
-		all = append(all, nodeAddress{name, known[name]})
+		all = append(all, nodeAddress{name, addresses[name]})
 	}
 	return all, nil
 }
@@ -316,9 +312,9 @@ func printAddresses(c *Call, all []nodeAddress) error {
 
 // nodeFence asks the cluster to fence a node, by setting the node's transient attribute "terminate".
 func nodeFence(ctx context.Context, c *Call) error {
-	waits := c.Source.PairWaits(ctx)
+	peerIsLost := c.Source.PairWaits(ctx)
 	read := c.Source.Read
-	if waits { // there may be no DC
+	if peerIsLost { // there may be no DC
 		read = c.Source.ReadLocal
 	}
 	base, err := read(ctx)
@@ -343,7 +339,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 	if !c.opts.force && c.isInteractive && c.ask("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
-	if waits {
+	if peerIsLost {
 		return c.fencePeer(ctx, base.Root())
 	}
 	err = c.runAndAwait(ctx, func() error {
@@ -355,7 +351,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 	return err
 }
 
-// fencePeer runs the fence devices directly, because the scheduler fences nothing while a pair is split.
+// fencePeer runs the fence devices directly, because the scheduler fences nothing while two nodes are out of contact.
 func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
 	if err := c.RefuseDryRun(); err != nil {
 		return err
@@ -371,8 +367,8 @@ func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
 	return c.await(ctx, c.Source, before)
 }
 
-// refuseFencing returns an error if a pair is split and node is not the peer. Without -F, it also returns one if
-// fencing the node would cost the cluster its quorum.
+// refuseFencing returns an error if the nodes of a two-node cluster are out of contact, and node is not the peer. Without -F, it
+// also returns one if fencing the node would cost the cluster its quorum.
 func (c *Call) refuseFencing(ctx context.Context, node string) error {
 	st, err := c.DaemonStatus(ctx)
 	switch {
@@ -386,7 +382,8 @@ func (c *Call) refuseFencing(ctx context.Context, node string) error {
 	var voters quorum.Voters
 	up := map[string]bool{}
 	for _, n := range st.Nodes {
-		if up[n.Name] = n.Online; n.Voter {
+		up[n.Name] = n.Online
+		if n.Voter {
 			voters = append(voters, n.Name)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // SetOnNodes sets an attribute of the nodes in Args. A last word "reboot" makes it transient, as for crm node standby.
 func (c *Call) SetOnNodes(ctx context.Context, name, value string) error {
-	return setNodeFlag(c.name, name, value)(ctx, c)
+	run := setNodeFlag(c.name, name, value)
+	return run(ctx, c)
 }
 
 // DeleteOnNodes deletes a permanent attribute of the nodes in Args.

@@ -12,7 +12,7 @@ import (
 
 // This file implements "crm options": preferences that last for one session.
 
-// switches returns the preferences by name.
+// switches returns a pointer to each preference, by name.
 func (s *settings) switches() map[string]*bool {
 	return map[string]*bool{"force": &s.force, "sort-elements": &s.sorted, "wait": &s.wait}
 }

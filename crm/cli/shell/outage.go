@@ -11,8 +11,8 @@ import (
 
 // This file warns before a node is stopped or leaves the cluster, if services would stop without it.
 
-// warnOfOutage prints the warning, and reports whether there was one. No nodes means this node. It prints nothing if
-// the daemon does not answer, because a node must be able to stop then too.
+// warnOfOutage prints a warning if services would stop without the nodes, and reports whether it did. No nodes means this node.
+// If the daemon does not answer it prints nothing, because that must not keep a node from being stopped.
 func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()

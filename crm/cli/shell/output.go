@@ -43,9 +43,13 @@ func ShowsSeparately[T any](text func(context.Context, *Call) error, query func(
 	return &Output{resultType: reflect.TypeFor[T](), text: text, query: func(ctx context.Context, c *Call) (any, error) { return query(ctx, c) }}
 }
 
-// ShowsJSONWith returns usual, except that the boolean flag selects another query, whose result is always printed as JSON.
+// ShowsJSONWith returns an Output that behaves as usual does, unless the boolean option flag is given. Then it runs query
+// instead, and always prints the result as JSON.
 func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, error), usual *Output) *Output {
-	flagged := func(c *Call) bool { yes, _ := c.Flags.GetBool(flag); return yes }
+	flagged := func(c *Call) bool {
+		yes, _ := c.Flags.GetBool(flag)
+		return yes
+	}
 	return &Output{
 		resultType: usual.resultType,
 		text: func(ctx context.Context, c *Call) error {
@@ -86,7 +90,7 @@ func leaves(level *Command) map[string]*Command {
 		switch {
 		case !c.isLevel():
 			all[strings.Join(c.path(), " ")] = c
-		case level.Name != "configure": // cib and ra are at the top, too
+		case level.Name != "configure": // "configure cib" and "configure ra" repeat top-level commands
 			maps.Copy(all, leaves(c))
 		}
 	}

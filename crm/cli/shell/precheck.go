@@ -31,14 +31,15 @@ func (c *Call) forced() bool {
 	return own || c.opts.force
 }
 
-// precheckMove simulates edit, and returns an error if it must not be committed. Errors of edit are left to the commit.
+// precheckMove simulates edit, and returns an error if it must not be committed. If the CIB cannot be read or edit fails, it
+// returns nil, because the commit then reports that error.
 func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.Element, error), destinations ...readiness.Destination) error {
-	if !c.Source.Live() || c.forced() || c.Source.PairWaits(ctx) { // in a split pair, standby is how to stop everything
+	if !c.Source.Live() || c.forced() || c.Source.PairWaits(ctx) { // after losing its peer, a node uses standby to stop everything
 		return nil
 	}
-	reading, cancel := context.WithTimeout(ctx, precheckTimeout)
+	readCtx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()
-	before, err := c.Source.Read(reading)
+	before, err := c.Source.Read(readCtx)
 	if err != nil {
 		return nil
 	}
@@ -47,7 +48,7 @@ func (c *Call) precheckMove(ctx context.Context, edit func(*cib.Element) (*cib.E
 		return nil
 	}
 	move, blockers := readiness.PredictMove(before.Root(), after, c.Now())
-	if all, _ := c.Flags.GetBool("all"); all { // the outage is intended
+	if all, _ := c.Flags.GetBool("all"); all { // with --all, the user intends an outage
 		blockers = nil
 	}
 	for _, to := range destinations {
@@ -62,7 +63,7 @@ func (c *Call) moveBlockers(ctx context.Context, move readiness.Move) []readines
 		return nil
 	}
 	found, err := standby.Blockers(ctx, client, move)
-	notOffered := api.ExitCode(err) == api.CodeProtocol || api.ExitCode(err) == api.CodeNoSuch // by an older daemon
+	notOffered := api.ExitCode(err) == api.CodeProtocol || api.ExitCode(err) == api.CodeNoSuch // an older daemon does not know the request
 	if err != nil && !notOffered {
 		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}
 	}
@@ -80,10 +81,11 @@ func (c *Call) warnOf(blockers []readiness.Blocker) {
 	}
 }
 
-// confirmOrRefuse prints the blockers. It asks a user about any harmful one, and refuses a script only for a fatal one.
+// confirmOrRefuse prints the blockers. On a terminal it asks for confirmation, unless all of them are only checks without a
+// result. In a script it refuses only a fatal blocker. A dry run is never refused.
 func (c *Call) confirmOrRefuse(ctx context.Context, blockers []readiness.Blocker) error {
-	harmful := slices.ContainsFunc(blockers, func(o readiness.Blocker) bool { return o.Weight != readiness.Unknown })
-	fatal := slices.IndexFunc(blockers, func(o readiness.Blocker) bool { return o.Weight == readiness.Fatal })
+	harmful := slices.ContainsFunc(blockers, func(b readiness.Blocker) bool { return b.Weight != readiness.Unknown })
+	fatal := slices.IndexFunc(blockers, func(b readiness.Blocker) bool { return b.Weight == readiness.Fatal })
 	switch {
 	case c.opts.dryRun:
 	case harmful && c.Prompt(ctx) != nil:

@@ -20,7 +20,7 @@ type primitiveStates []primitiveState
 
 // primitivesIn returns the primitives in the resource id, or all primitives if id is "".
 func primitivesIn(s *status.Status, id string) (all primitiveStates) {
-	at := map[string]int{}
+	indexOf := map[string]int{}
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if r.Kind != model.Primitive || id != "" && !contains(s, id, r) {
@@ -30,11 +30,11 @@ func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 		if r.Internal && r.Parent != status.NoRes {
 			name = s.Resources[r.Parent].BaseID
 		}
-		if _, known := at[name]; !known {
-			at[name] = len(all)
+		if _, known := indexOf[name]; !known {
+			indexOf[name] = len(all)
 			all = append(all, primitiveState{id: name, s: s})
 		}
-		all[at[name]].instances = append(all[at[name]].instances, r)
+		all[indexOf[name]].instances = append(all[indexOf[name]].instances, r)
 	}
 	return all
 }

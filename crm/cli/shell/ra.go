@@ -77,8 +77,7 @@ func printProviders(c *Call, list []string) error {
 	return nil
 }
 
-// daemonsByName maps the old and new names of Pacemaker's daemons to their options, which "ra info" describes like an
-// agent.
+// daemonsByName maps the old and new names of Pacemaker's daemons to their options, which "ra info" describes like an agent.
 var daemonsByName = map[string]options.Daemon{
 	"pengine": options.Scheduler, "crmd": options.Controller, "cib": options.Manager, "stonithd": options.Fencer,
 	string(options.Scheduler): options.Scheduler, string(options.Controller): options.Controller,
@@ -181,9 +180,9 @@ func printAgent(c *Call, a agentInfo) error {
 	}
 	for _, a := range m.Actions {
 		words := []string{"    " + a.Name}
-		for _, w := range [][2]string{{"timeout", a.Timeout}, {"interval", a.Interval}, {"role", a.Role}, {"depth", a.Depth}} {
-			if w[1] != "" {
-				words = append(words, w[0]+"="+w[1])
+		for _, w := range []namedValue{{"timeout", a.Timeout}, {"interval", a.Interval}, {"role", a.Role}, {"depth", a.Depth}} {
+			if w.Value != "" {
+				words = append(words, w.Name+"="+w.Value)
 			}
 		}
 		c.IO.Println(strings.Join(words, " "))
@@ -191,8 +190,7 @@ func printAgent(c *Call, a agentInfo) error {
 	return nil
 }
 
-// raValidate checks parameters against an agent: on a live cluster the agent
-// itself is asked, on a file only its metadata.
+// raValidate checks parameters against an agent: on a live cluster the agent itself is asked, on a file only its metadata.
 func raValidate(ctx context.Context, c *Call) error {
 	id, err := c.Agents.ParseID(ctx, c.Args[0])
 	if err != nil {

@@ -40,7 +40,7 @@ func levelReference(b *strings.Builder, level *Command) {
 	}
 	b.WriteString("\n")
 	for _, c := range levels {
-		if level.Name != "configure" { // cib and ra are described at the top
+		if level.Name != "configure" { // "configure cib" and "configure ra" repeat top-level commands
 			levelReference(b, c)
 		}
 	}

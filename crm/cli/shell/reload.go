@@ -88,7 +88,8 @@ func substitutesOf(view *effective.View, originals ...string) (ids []string) {
 	return ids
 }
 
-// activePrimitives lists the nodes on which the primitives in the resources ids are active, under the names used there.
+// activePrimitives returns each active primitive in the resources ids, once for each node that it runs on. An instance of a
+// unique clone is named with its number ("ip:1"), and any other without.
 func activePrimitives(s *status.Status, ids []string) (found []api.ResourceOnNode) {
 	named := map[status.ResID]bool{}
 	for i := range s.Resources { // parents come first

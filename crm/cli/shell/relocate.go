@@ -17,14 +17,8 @@ func resourceMove(ctx context.Context, c *Call) error { return relocate(ctx, c, 
 
 func resourceBan(ctx context.Context, c *Call) error { return relocate(ctx, c, true) }
 
-func relocate(ctx context.Context, c *Call, ban bool) error {
-	move := change.Move
-	if ban {
-		move = change.BanFrom
-	}
-	if err := c.refuseEmptyNode(); err != nil {
-		return err
-	}
+// parseRelocation parses the arguments RESOURCE [NODE] [LIFETIME] [force].
+func (c *Call) parseRelocation() (change.Relocation, error) {
 	r := change.Relocation{Resource: c.Args[0], Force: c.opts.force}
 	for _, a := range c.Args[1:] {
 		switch {
@@ -35,21 +29,38 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		case r.Lifetime == "":
 			r.Lifetime = a
 		default:
-			return c.ExtraArgError(a)
+			return r, c.ExtraArgError(a)
 		}
 	}
-	var done change.Relocated
-	stored := false // goals are checked only after the constraint has been committed
+	return r, nil
+}
+
+// relocate moves a resource or, if ban is true, bans it from a node. It first checks that this causes no outage, then
+// commits the constraint, and tells the user how long the constraint stays.
+func relocate(ctx context.Context, c *Call, ban bool) error {
+	if err := c.refuseEmptyNode(); err != nil {
+		return err
+	}
+	r, err := c.parseRelocation()
+	if err != nil {
+		return err
+	}
+	addConstraint := change.Move
+	if ban {
+		addConstraint = change.BanFrom
+	}
+	var result change.Relocated // set by edit
 	edit := func(root *cib.Element) (*cib.Element, error) {
 		if _, err := mustExist(root, r.Resource); err != nil {
 			return nil, err
 		}
 		if n := change.Node(root, r.Node); r.Node != "" && n == nil {
-			return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", r.Node, didYouMean(r.Node, nodeNames(root)))
+			return nil, NoSuchNode(r.Node, nodeNames(root))
 		}
-		next, d, err := move(root, r, c.Now())
-		if done = d; exit.Of(err) == exit.Exists && r.Lifetime == "" && change.Moved(root, r.Resource, r.Node) {
-			return root, nil // the same move is already in place
+		next, relocated, err := addConstraint(root, r, c.Now())
+		result = relocated
+		if exit.Of(err) == exit.Exists && r.Lifetime == "" && change.Moved(root, r.Resource, r.Node) {
+			return root, nil // repeating an earlier move is no error
 		}
 		return next, err
 	}
@@ -62,36 +73,38 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 			return err
 		}
 	}
-	err := c.update(ctx, "resource move", edit, func(s *status.Status) []string {
-		stored = true
-		if missed := notRunningOn(r.Resource, done.Banned)(s); missed != nil || ban {
+	goalChecked := false // crm -w checks the goal only after the commit, so an error then leaves the constraint in place
+	err = c.update(ctx, "resource move", edit, func(s *status.Status) []string {
+		goalChecked = true
+		hasLeft, hasArrived := notRunningOn(r.Resource, result.Banned), movedTo(r.Resource, r.Node)
+		if missed := hasLeft(s); missed != nil || ban {
 			return missed
 		}
-		return movedTo(r.Resource, r.Node)(s)
+		return hasArrived(s)
 	})
 	until := "until you run crm resource clear " + r.Resource
-	if !done.Until.IsZero() {
-		until = "until " + done.Until.UTC().Format(change.UntilFormat)
+	if !result.Until.IsZero() {
+		until = "until " + result.Until.UTC().Format(change.UntilFormat)
 	}
-	if err != nil && stored {
+	if err != nil && goalChecked {
 		return fmt.Errorf("%w\nthe constraint stays in place %s", err, until)
 	}
 	if err != nil || c.opts.dryRun {
 		return err
 	}
-	if done.Banned != "" {
-		c.Info("%s is banned from %s %s", r.Resource, done.Banned, until)
+	if result.Banned != "" {
+		c.Info("%s is banned from %s %s", r.Resource, result.Banned, until)
 	}
-	if r.Node != "" && done.Banned != r.Node {
+	if r.Node != "" && result.Banned != r.Node {
 		c.Info("%s will run on %s %s", r.Resource, r.Node, until)
 	}
-	for _, o := range done.Blockers {
-		c.Warn("%s", o)
+	for _, blocker := range result.Blockers {
+		c.Warn("%s", blocker)
 	}
 	return nil
 }
 
-// refuseEmptyNode rejects an empty node argument, as from an unset variable. Omitting the node means something else.
+// refuseEmptyNode rejects an empty node argument, as from an unset shell variable. It must not be mistaken for an omitted one.
 func (c *Call) refuseEmptyNode() error {
 	if len(c.Args) > 1 && c.Args[1] == "" {
 		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.Usage)
@@ -116,7 +129,7 @@ func resourceClear(ctx context.Context, c *Call) error {
 	}
 	var ids []string
 	err := c.update(ctx, "resource clear", func(root *cib.Element) (*cib.Element, error) {
-		ids = nil
+		ids = nil // this function runs again after a conflict
 		if _, err := mustBeNode(root, node); node != "" && err != nil {
 			return nil, err
 		}

@@ -40,7 +40,8 @@ func reportFlags(fs *pflag.FlagSet) {
 // meantAsTime matches arguments that are meant as times, even if invalid: 25:00, 1 hour ago, 12H, 27.12.2026.
 var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[./]\d+[./]\d+)$`)
 
-// resolveReportArgs translates DEST into --file, and -f into --from or --file. In crmsh, -f is always the time.
+// resolveReportArgs translates the argument DEST into --file, and -f into --from or --file. -f means the start time, as in crmsh,
+// if the file is given otherwise, or if its value looks like a time and --from is not given.
 func (c *Call) resolveReportArgs() error {
 	set := func(name, value string) error {
 		if c.Flags.Changed(name) {
@@ -75,7 +76,7 @@ func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 		named = append(named, st.Node)
 	}
 	if unknown := subtract(named, nodes); len(unknown) > 0 {
-		return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", unknown[0], didYouMean(unknown[0], nodes))
+		return nil, NoSuchNode(unknown[0], nodes)
 	}
 	return slices.DeleteFunc(nodes, func(n string) bool { return len(named) > 0 && !slices.Contains(named, n) }), nil
 }
@@ -120,14 +121,14 @@ func makeReport(ctx context.Context, c *Call) error {
 	}
 	span := report.Span{From: from, To: to}
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".gz"), ".tar")
-	var refused error // the error of the last node that failed
+	var lastNodeErr error
 	parts, err := report.Write(out, name, nodes, func(node string) (io.ReadCloser, error) {
 		body, err := report.Ask(ctx, client, report.Question{Span: span, Node: node})
-		refused = cmp.Or(err, refused)
+		lastNodeErr = cmp.Or(err, lastNodeErr)
 		return body, err
 	}, span, c.Now())
 	if err == nil && nodesWithData(parts) == 0 {
-		err = source.WithExitCode(refused)
+		err = source.WithExitCode(lastNodeErr)
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
 		return errors.Join(err, os.Remove(file))
@@ -165,15 +166,15 @@ func CrmReport(ctx context.Context, root *Command, stdio *cli.IO, args []string)
 		fmt.Fprintln(stdio.Err, "crm_report: invalid options; see crm report --help")
 		return int(exit.Usage)
 	}
-	do := []string{"report"}
+	crmArgs := []string{"report"}
 	if *from != "" {
-		do = append(do, "--from", *from)
+		crmArgs = append(crmArgs, "--from", *from)
 	}
 	if *to != "" {
-		do = append(do, "--to", *to)
+		crmArgs = append(crmArgs, "--to", *to)
 	}
 	if dest := fs.Arg(0); dest != "" {
-		do = append(do, "--", dest)
+		crmArgs = append(crmArgs, "--", dest)
 	}
-	return Run(ctx, root, stdio, do)
+	return Run(ctx, root, stdio, crmArgs)
 }

@@ -15,11 +15,10 @@ import (
 // of a tar archive, which holds one directory named after the node.
 const crmshMark = "COMPRESS HB_REPORT DATA:::"
 
-// reportForCrmsh implements "crm report __slave NAME=VALUE…", which crmsh runs over ssh to collect a node's diagnostic
-// data.
+// reportForCrmsh implements "crm report __slave NAME=VALUE…", which crmsh runs over ssh to collect a node's diagnostic data.
 func reportForCrmsh(ctx context.Context, c *Call) error {
 	span := report.Span{To: c.Now()}
-	for _, a := range c.Args { // most are about logs and files of Pacemaker
+	for _, a := range c.Args { // the other settings concern Pacemaker's logs and files, and are ignored
 		name, value, _ := strings.Cut(a, "=")
 		if name != "FROM_TIME" && name != "TO_TIME" {
 			continue
@@ -31,7 +30,7 @@ func reportForCrmsh(ctx context.Context, c *Call) error {
 		switch at := time.Unix(int64(seconds), 0); {
 		case name == "FROM_TIME":
 			span.From = at
-		case seconds > 0: // else until now
+		case seconds > 0: // TO_TIME=0 means until now
 			span.To = at
 		}
 	}

@@ -25,11 +25,11 @@ import (
 // resourceTool runs crm_resource for the resources and the node that the arguments name.
 func resourceTool(option string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
-		_, do, err := c.forEach(ctx, c.Args, option)
+		_, run, err := c.prepareResourceTool(ctx, c.Args, option)
 		if err != nil {
 			return err
 		}
-		return do()
+		return run()
 	}
 }
 
@@ -44,17 +44,18 @@ func resourceCleanup(option string) func(context.Context, *Call) error {
 		if len(rest) > 2 {
 			return c.ExtraArgError(rest[2])
 		}
-		ids, do, err := c.forEach(ctx, rest, options...)
+		ids, run, err := c.prepareResourceTool(ctx, rest, options...)
 		if err != nil {
 			return err
 		}
-		return c.runAndAwait(ctx, do, allOf(&ids, recovered))
+		return c.runAndAwait(ctx, run, allOf(&ids, recovered))
 	}
 }
 
-// forEach checks the arguments [RESOURCE [NODE]]. The returned do runs crm_resource for each of the ids; "" means all.
-func (c *Call) forEach(ctx context.Context, words []string, options ...string) (ids []string, do func() error, err error) {
-	words = append(slices.Clone(words), "", "")
+// prepareResourceTool checks the arguments [RESOURCE [NODE]], and returns the IDs that RESOURCE stands for, or one empty ID for all
+// resources. The returned function runs crm_resource with options once for each ID.
+func (c *Call) prepareResourceTool(ctx context.Context, words []string, options ...string) (ids []string, run func() error, err error) {
+	words = append(slices.Clone(words), "", "") // an omitted argument is ""
 	if ids, err = c.resourcesNamed(ctx, words[:1]); err != nil {
 		return nil, nil, err
 	}
@@ -125,8 +126,9 @@ func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 				return err
 			}
 			args = append(args, "--set-parameter", name, "--parameter-value="+c.Args[3])
-			if wanted := roleGoals[effective.ParseRole(c.Args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
-				goals = append(goals, wanted(rsc))
+			goalFor := roleGoals[effective.ParseRole(c.Args[3])]
+			if goalFor != nil && tag == "meta_attributes" && name == "target-role" {
+				goals = append(goals, goalFor(rsc))
 			}
 		case verb == "delete" && len(c.Args) == 3:
 			args = append(args, "--delete-parameter", name)
@@ -151,9 +153,9 @@ func (sh *Shell) verifyNewValue(ctx context.Context, rsc, tag, name, value strin
 	}
 	after := change.SetResource(base.Root(), e, tag, name, value, sh.Now())
 	before := verify.Check(ctx, base.Root(), sh.Agents)
-	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.Agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
-	sh.WarnOfFindings(fresh)
-	if err = errors.Join(verify.Error(fresh), sh.validateWithAgents(ctx, base.Root(), after)); err != nil {
+	introduced := slices.DeleteFunc(verify.Check(ctx, after, sh.Agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
+	sh.WarnOfFindings(introduced)
+	if err = errors.Join(verify.Error(introduced), sh.validateWithAgents(ctx, base.Root(), after)); err != nil {
 		return exit.With(exit.Of(err), fmt.Errorf("%w\nnothing was changed; fix the errors, or make the change anyway with crm -F", err))
 	}
 	return nil
@@ -167,7 +169,7 @@ func (c *Call) checkNames(ctx context.Context, rsc, node string) error {
 	}
 	s := status.Unpack(base.Root(), c.Now())
 	if _, ok := s.Node(node); node != "" && !ok {
-		return exit.Errorf(exit.NoSuch, "there is no node %q%s", node, didYouMean(node, nodeNames(base.Root())))
+		return NoSuchNode(node, nodeNames(base.Root()))
 	}
 	if rsc != "" && change.FindResource(s, rsc) == nil {
 		return noResource(base.Root(), rsc)
@@ -180,7 +182,8 @@ var secretVerbs = []string{"set", "get", "check", "stash", "unstash", "delete", 
 // resourceSecret runs cibsecret. As in crmsh, the verb may come before or after the resource, and "show" means "get".
 func resourceSecret(ctx context.Context, c *Call) error {
 	args := slices.Clone(c.Args)
-	if at := slices.Index(args, "show"); len(args) == 3 && (at == 0 || at == 1) && !slices.Contains(secretVerbs, args[1-at]) {
+	at := slices.Index(args, "show") // it is the verb, unless the other of the first two words is a verb
+	if len(args) == 3 && (at == 0 || at == 1) && !slices.Contains(secretVerbs, args[1-at]) {
 		args[at] = "get"
 	}
 	args = tools.SecretArgs(args)
@@ -216,10 +219,10 @@ func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	if err != nil {
 		return source.WithExitCode(err)
 	}
-	var found []string
+	var existing []string
 	for _, a := range attrs {
 		if f, _ := model.ParseFailureAttr(a.Name); f.Count && f.Resource == rsc && f.Operation != "" {
-			found = append(found, a.Name)
+			existing = append(existing, a.Name)
 		}
 	}
 	name := ""
@@ -233,14 +236,14 @@ func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 			}
 		}
 		name = model.FailureAttr{Resource: rsc, Operation: fmt.Sprintf("%s_%d", op[0], ms), Count: true}.String()
-	case len(found) == 1:
-		name = found[0]
-	case len(found) == 0 && value == "0":
+	case len(existing) == 1:
+		name = existing[0]
+	case len(existing) == 0 && value == "0":
 		return nil
-	case len(found) == 0:
+	case len(existing) == 0:
 		return exit.Errorf(exit.NoSuch, "fail counts are kept per operation, and resource %s has no fail count on node %s yet; specify the operation and its interval in seconds, as in: crm resource failcount %[1]s set %[2]s %s monitor 10", rsc, node, value)
 	default:
-		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); to select one, add the operation and its interval in seconds at the end of the command", rsc, node, strings.Join(found, ", "))
+		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); to select one, add the operation and its interval in seconds at the end of the command", rsc, node, strings.Join(existing, ", "))
 	}
 	return source.WithExitCode(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }

@@ -79,7 +79,7 @@ func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 			for _, n := range b.Nodes {
 				known = append(known, n.Name)
 			}
-			return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", name, didYouMean(name, known))
+			return nil, NoSuchNode(name, known)
 		}
 		all = append(all, b.Nodes[i])
 	}
@@ -88,11 +88,11 @@ func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 
 // resourceOperations returns the operation history for the arguments [RESOURCE [NODE]].
 func resourceOperations(ctx context.Context, c *Call) ([]display.Operation, error) {
-	names := append(slices.Clone(c.Args), "", "")
-	if err := c.checkNames(ctx, names[0], names[1]); err != nil {
+	args := append(slices.Clone(c.Args), "", "")
+	if err := c.checkNames(ctx, args[0], args[1]); err != nil {
 		return nil, err
 	}
-	v, err := crmmon.Fetch(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
+	v, err := crmmon.Fetch(ctx, c.Source, display.Options{Resource: args[0], Node: args[1]})
 	if err != nil {
 		return nil, err
 	}
@@ -233,10 +233,10 @@ func attributeOutput(text func(context.Context, *Call) error) *Output {
 // captureOutput runs text and returns its standard output, without the final newline.
 func (c *Call) captureOutput(ctx context.Context, text func(context.Context, *Call) error) (string, error) {
 	var b strings.Builder
-	stdio, before := *c.IO, c.IO
+	stdio, original := *c.IO, c.IO
 	stdio.Out, stdio.Terminal = &b, false
 	c.IO = &stdio
-	defer func() { c.IO = before }()
+	defer func() { c.IO = original }()
 	err := text(ctx, c)
 	return strings.TrimRight(b.String(), "\n"), err
 }

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -56,7 +57,6 @@ func configureEdit(ctx context.Context, c *Call) error {
 	}
 }
 
-// editor runs $EDITOR on a text.
 func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 	f, err := os.CreateTemp("", "crm-*.crm")
 	if err != nil {
@@ -64,10 +64,7 @@ func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 	}
 	defer os.Remove(f.Name())
 	_, err = f.WriteString(text)
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
+	if err := cmp.Or(err, f.Close()); err != nil {
 		return "", exit.With(exit.IOErr, err)
 	}
 	words := strings.Fields(sh.IO.Getenv("EDITOR"))
@@ -121,7 +118,7 @@ func configureSimulate(ctx context.Context, c *Call) error {
 			args = append(args, "-s")
 		case a == "utilization":
 			args = append(args, "-U")
-		case a == "actions", a == "nograph", strings.Trim(a, "v") == "":
+		case a == "actions", a == "nograph", strings.Trim(a, "v") == "": // crmsh's options, such as "vv", are ignored
 		default:
 			return exit.Errorf(exit.Usage, "%q is not a valid option for simulate; use scores, utilization or actions", a)
 		}

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,14 +20,14 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 		return err
 	}
 	from := sh.level
-	if strings.HasPrefix(words[0], "/") && len(words[0]) > 1 { // /resource status: from the top, wherever we are
+	if strings.HasPrefix(words[0], "/") && len(words[0]) > 1 { // "/resource status" starts at the top level
 		from, words[0] = sh.root, words[0][1:]
 	}
-	target, skip, err := sh.find(from, words)
+	target, consumed, err := sh.find(from, words)
 	if err != nil {
 		return err
 	}
-	args := words[skip:]
+	args := words[consumed:]
 	if len(args) > 0 && (args[len(args)-1] == "--help" || args[len(args)-1] == "-h") && target.Run != nil {
 		return sh.help(target)
 	}
@@ -34,53 +35,52 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 		sh.previousLevel, sh.level = sh.level, target
 		return nil
 	}
-	before := sh.opts.dryRun // --dry-run is for this command only
-	defer func() { sh.opts.dryRun = before }()
-	c, err := target.parse(sh, s.Skip(skip-1), args)
+	sessionDryRun := sh.opts.dryRun // --dry-run is for this command only
+	defer func() { sh.opts.dryRun = sessionDryRun }()
+	c, err := target.parse(sh, s.Skip(consumed-1), args)
 	if err != nil {
 		return err
 	}
 	if err := target.Run(ctx, c); err != nil {
 		if target.inside("configure") && !sh.level.inside("configure") {
-			sh.edit = nil
+			sh.edit = nil // a single "configure …" line has failed, so discard its partial change
 		}
 		return err
 	}
 	if sh.edit != nil {
-		for _, n := range sh.edit.draft.Notes {
-			sh.Info("%s", n)
-		}
+		sh.infoEach(sh.edit.draft.Notes)
 		sh.edit.draft.Notes = nil
 	}
 	return sh.leave(ctx, sh.level)
 }
 
-// find follows words down from a level to a command. skip is the number of words that it consumed.
-func (sh *Shell) find(from *Command, words []string) (target *Command, skip int, err error) {
+// find follows words down from a level to a command. consumed is the number of words that it used.
+func (sh *Shell) find(from *Command, words []string) (target *Command, consumed int, err error) {
 	target = from
-	for target.isLevel() && skip < len(words) {
-		if words[skip] == "help" || words[skip] == "?" {
-			return sh.helpCommand(target), skip + 1, nil
+	for target.isLevel() && consumed < len(words) {
+		if words[consumed] == "help" || words[consumed] == "?" {
+			return sh.helpCommand(target), consumed + 1, nil
 		}
-		if words[skip] == "--help" || words[skip] == "-h" {
+		if words[consumed] == "--help" || words[consumed] == "-h" {
 			return sh.helpCommand(target), len(words), nil
 		}
-		if two := target.twoWordCommand(words[skip:]); two != nil {
-			target, skip = two, skip+2
+		if twoWord := target.twoWordCommand(words[consumed:]); twoWord != nil {
+			target, consumed = twoWord, consumed+2
 			continue
 		}
-		next, err := target.child(words[skip])
-		if err != nil && skip == 0 && target.parent != nil {
-			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.crmshOnlyError(words[skip]) == nil && (up.isLevel() || up.Name == "quit") {
-				next, err = up, nil // a level's name works from anywhere
+		next, err := target.child(words[consumed])
+		if err != nil && consumed == 0 && target.parent != nil {
+			topLevel, topErr := sh.root.child(words[consumed])
+			if topErr == nil && target.crmshOnlyError(words[consumed]) == nil && (topLevel.isLevel() || topLevel.Name == "quit") {
+				next, err = topLevel, nil // the name of a top level, such as "resource", works at every level
 			}
 		}
 		if err != nil {
 			return nil, 0, err
 		}
-		target, skip = next, skip+1
+		target, consumed = next, consumed+1
 	}
-	return target, skip, nil
+	return target, consumed, nil
 }
 
 func (sh *Shell) helpCommand(level *Command) *Command {
@@ -112,9 +112,9 @@ var navigationArgs = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "en
 // navigate runs quit, up, cd, ls and their aliases. done is false if words is another command.
 func (sh *Shell) navigate(ctx context.Context, words []string) (done bool, err error) {
 	var to *Command
-	if most, is := navigationArgs[words[0]]; is && len(words) > most+1 {
-		sh.warnIgnored(words[most+1])
-		words = words[:most+1]
+	if maxArgs, isNavigation := navigationArgs[words[0]]; isNavigation && len(words) > maxArgs+1 {
+		sh.warnIgnored(words[maxArgs+1])
+		words = words[:maxArgs+1]
 	}
 	switch words[0] {
 	case "quit", "exit", "bye":
@@ -124,7 +124,7 @@ func (sh *Shell) navigate(ctx context.Context, words []string) (done bool, err e
 		sh.quit = true
 		return true, nil
 	case "up", "end", "..":
-		to = sh.level.parent
+		to = cmp.Or(sh.level.parent, sh.root)
 	case "cd":
 		if len(words) == 1 {
 			to = sh.root
@@ -141,9 +141,6 @@ func (sh *Shell) navigate(ctx context.Context, words []string) (done bool, err e
 		return true, nil
 	default:
 		return false, nil
-	}
-	if to == nil {
-		to = sh.root
 	}
 	if err := sh.leave(ctx, to); err != nil {
 		return true, err
@@ -165,9 +162,7 @@ func (sh *Shell) walk(path string) (*Command, error) {
 		switch step {
 		case "", ".":
 		case "..":
-			if to = to.parent; to == nil {
-				to = sh.root
-			}
+			to = cmp.Or(to.parent, sh.root)
 		default:
 			next, err := to.child(step)
 			if err != nil {
@@ -202,7 +197,7 @@ func (sh *Shell) leave(ctx context.Context, to *Command) error {
 		}
 	}
 	err := sh.commit(ctx, sh.opts.force)
-	if err == nil || !sh.level.inside("configure") { // else the next command, in any level, would commit what was refused
+	if err == nil || !sh.level.inside("configure") { // outside "configure", the next command would retry a refused change
 		sh.edit = nil
 	}
 	return err

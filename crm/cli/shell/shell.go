@@ -234,7 +234,7 @@ func (sh *Shell) batch(ctx context.Context, name string, r io.Reader) error {
 // withPosition prefixes err with the script's name and line number. A syntax error already has the line number.
 func withPosition(err error, name string, line int) error {
 	where := ""
-	if _, has := errors.AsType[*clitext.SyntaxError](err); !has {
+	if _, isSyntaxError := errors.AsType[*clitext.SyntaxError](err); !isSyntaxError {
 		where = fmt.Sprintf("line %d: ", line)
 	}
 	if name != "" {

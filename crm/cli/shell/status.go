@@ -44,10 +44,10 @@ func showStatus(ctx context.Context, c *Call) error {
 	if err := c.runTool(ctx, "crm_mon", crmmon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
 		return err
 	}
-	st, _ := daemon.Status() // the status itself has been shown
-	all, _ := daemon.Problems()
-	c.PrintProblems(all, statusWarnings(st))
-	if c.IO.Terminal && len(all) == 0 && daemon.Verdict != "" { // the first line may have scrolled away
+	st, _ := daemon.Status() // errors are ignored, because crm_mon has already printed the status
+	problems, _ := daemon.Problems()
+	c.PrintProblems(problems, statusWarnings(st))
+	if c.IO.Terminal && len(problems) == 0 && daemon.Verdict != "" { // the first line may have scrolled away
 		c.IO.Printf("\n%s\n", daemon.Verdict)
 	}
 	return nil

@@ -28,10 +28,11 @@ func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (afte
 		if err != nil {
 			return nil, err
 		}
-		if refused = sh.guard(ctx, to, root, next, p.overrides); !p.DryRun {
-			return next, refused
+		refused = sh.guard(ctx, to, root, next, p.overrides)
+		if p.DryRun {
+			return next, nil // print the preview first, and return the refusal afterwards
 		}
-		return next, nil
+		return next, refused
 	})
 	switch {
 	case err != nil:

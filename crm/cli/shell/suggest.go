@@ -27,28 +27,28 @@ func (c *Command) suggestion(word string) string {
 	for root.parent != nil {
 		root = root.parent
 	}
-	known := map[string][]string{}
-	root.index(known)
-	maps.Copy(known, synonyms)
-	meant := known[word]
-	if near := clitext.Nearest(word, c.names()); meant == nil && near != "" {
-		meant = []string{near}
+	commandsByWord := map[string][]string{}
+	root.index(commandsByWord)
+	maps.Copy(commandsByWord, synonyms)
+	candidates := commandsByWord[word]
+	if near := clitext.Nearest(word, c.names()); candidates == nil && near != "" {
+		candidates = []string{near}
 	}
-	if meant == nil {
-		meant = known[clitext.Nearest(word, slices.Collect(maps.Keys(known)))]
+	if candidates == nil {
+		candidates = commandsByWord[clitext.Nearest(word, slices.Collect(maps.Keys(commandsByWord)))]
 	}
-	if meant == nil {
+	if candidates == nil {
 		return strings.Join(append([]string{"crm help"}, c.path()...), " ") + " lists the commands"
 	}
 	const shown = 3
-	slices.SortStableFunc(meant, func(a, b string) int { return strings.Count(a, " ") - strings.Count(b, " ") })
-	return "did you mean " + strings.Join(meant[:min(len(meant), shown)], " or ") + "?"
+	slices.SortStableFunc(candidates, func(a, b string) int { return strings.Count(a, " ") - strings.Count(b, " ") })
+	return "did you mean " + strings.Join(candidates[:min(len(candidates), shown)], " or ") + "?"
 }
 
 // index lists the public commands below a level under their last word and their aliases.
 func (c *Command) index(known map[string][]string) {
 	for _, s := range c.public() {
-		if s.isLevel() && c.Name == "configure" { // cib and ra are at the top too
+		if s.isLevel() && c.Name == "configure" { // "configure cib" and "configure ra" repeat top-level commands
 			continue
 		}
 		last := s.Name[strings.LastIndex(s.Name, " ")+1:]

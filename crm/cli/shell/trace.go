@@ -24,10 +24,12 @@ func parseTraceSpec(words []string) (t traceSpec, _ error) {
 		t.dir, words = words[n-1], words[:n-1]
 	}
 	words = append(slices.Clone(words), "", "")
-	if t.op, t.interval = words[0], words[1]; t.op == "probe" {
+	t.op, t.interval = words[0], words[1]
+	if t.op == "probe" {
 		t.op, t.interval = "monitor", cmp.Or(t.interval, "0")
 	}
-	if actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}; t.op != "" && !slices.Contains(actions, t.op) {
+	actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}
+	if t.op != "" && !slices.Contains(actions, t.op) {
 		return t, exit.Errorf(exit.Usage, "%q is not an agent operation%s", t.op, didYouMean(t.op, actions))
 	}
 	if _, ok := effective.Millis(t.interval); t.interval != "" && !ok {
@@ -38,7 +40,9 @@ func parseTraceSpec(words []string) (t traceSpec, _ error) {
 
 // matches reports whether the spec selects an <op> element.
 func (t traceSpec) matches(op *cib.Element) bool {
-	return op.Name() == "op" && op.Get("id-ref") == "" && (t.op == "" || op.Get("name") == t.op) && (t.interval == "" || sameInterval(op.Get("interval"), t.interval))
+	isOwnOp := op.Name() == "op" && op.Get("id-ref") == ""
+	nameMatches := t.op == "" || op.Get("name") == t.op
+	return isOwnOp && nameMatches && (t.interval == "" || sameInterval(op.Get("interval"), t.interval))
 }
 
 // recurs reports whether the spec selects only recurring operations. Those run only if they are configured.
@@ -67,7 +71,8 @@ func resourceTrace(ctx context.Context, c *Call) error {
 		for _, p := range change.Primitives(e) {
 			if r, ok := v.Resource(p.ID()); ok {
 				if ops := t.operations(v, r, p, root); slices.ContainsFunc(ops.Children(), t.matches) {
-					root, found = change.With(root, p, withOperations(p, t.traced(v, ops))), true
+					root = change.With(root, p, withOperations(p, t.traced(v, ops)))
+					found = true
 				}
 			}
 		}
@@ -103,13 +108,13 @@ func (c *Call) warnOfUntraceable(root *cib.Element, ids []string) {
 // p shares through a template or an id-ref is copied, so that other resources are not traced.
 func (t traceSpec) operations(v *effective.View, r effective.Resource, p, root *cib.Element) *cib.Element {
 	ops := cmp.Or(p.Child("operations"), cib.New("operations"))
-	borrowed := ops.Get("id-ref") != ""
-	if borrowed {
+	allShared := ops.Get("id-ref") != ""
+	if allShared {
 		ops = cib.New("operations")
 	}
 	add := func(op *cib.Element) { ops = ops.Append(change.WithFreeIDs(op, root.Child("configuration"), ops)) }
 	for _, shared := range r.Ops {
-		if ops.Find(shared.ID) != nil || !borrowed && !t.matches(shared.Source) {
+		if ops.Find(shared.ID) != nil || !allShared && !t.matches(shared.Source) {
 			continue
 		}
 		if at := ops.IndexFunc(func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID }); at >= 0 {
@@ -182,7 +187,8 @@ func (t traceSpec) untraced(ops *cib.Element) *cib.Element {
 		}
 		switch {
 		case bare == op || !t.matches(op):
-		case len(bare.Children()) == 0 && len(bare.AttrList()) == 3 && sameInterval(bare.Get("interval"), "0"): // id, name and interval
+		case len(bare.Children()) == 0 && len(bare.AttrList()) == 3 && sameInterval(bare.Get("interval"), "0"):
+			// Only id, name and interval=0 are left, as in an operation that "trace" has added.
 			ops = ops.RemoveChild(i)
 		default:
 			ops = ops.ReplaceChild(i, bare)
@@ -191,8 +197,7 @@ func (t traceSpec) untraced(ops *cib.Element) *cib.Element {
 	return ops
 }
 
-// withOperations returns the primitive p with ops as its <operations>. It removes that element if the change has
-// emptied it.
+// withOperations returns the primitive p with ops as its <operations>. It removes that element if the change has emptied it.
 func withOperations(p, ops *cib.Element) *cib.Element {
 	switch at := slices.Index(p.Children(), p.Child("operations")); {
 	case at < 0:

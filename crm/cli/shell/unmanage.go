@@ -23,8 +23,8 @@ type unmanageAttr struct {
 }
 
 var (
-	unmanaged     = unmanageAttr{"is-managed", false, "crm resource manage %s"}
-	inMaintenance = unmanageAttr{"maintenance", true, "crm resource maintenance %s off"}
+	isManagedAttr   = unmanageAttr{"is-managed", false, "crm resource manage %s"}
+	maintenanceAttr = unmanageAttr{"maintenance", true, "crm resource maintenance %s off"}
 )
 
 // unmanages reports whether this value of the attribute stops management.
@@ -33,12 +33,13 @@ func (attr unmanageAttr) unmanages(value string) bool {
 	return ok && truth == attr.unmanagedValue
 }
 
-// setUnmanaged sets attr so that management of the resources stops (on) or resumes. With crm -F it also deletes the
-// conflicting attributes, and resuming overrides the members' own values too.
+// setUnmanaged sets attr on the resources that words name. If on is true their management stops, and otherwise it resumes. A
+// group's member that has itself been unmanaged stays so, unless crm -F resumes management. crm -F also deletes the conflicting
+// attributes.
 func (c *Call) setUnmanaged(ctx context.Context, words []string, attr unmanageAttr, on bool, conflicting ...unmanageAttr) error {
-	spare := attr.unmanages
+	keepsMemberValue := attr.unmanages
 	if c.opts.force && !on {
-		spare = nil
+		keepsMemberValue = nil
 	}
 	ids, after, err := c.changeEach(ctx, words, func(root *cib.Element, id string) (*cib.Element, error) {
 		e, err := metaOwner(root, id)
@@ -50,7 +51,7 @@ func (c *Call) setUnmanaged(ctx context.Context, words []string, attr unmanageAt
 				root = dropMeta(root, e.ID(), other.name)
 			}
 		}
-		return withMeta(root, id, attr.name, strconv.FormatBool(on == attr.unmanagedValue), spare, c.Now())
+		return withMeta(root, id, attr.name, strconv.FormatBool(on == attr.unmanagedValue), keepsMemberValue, c.Now())
 	}, nil)
 	if !on {
 		c.warnIfUnmanaged(after, ids)
@@ -80,7 +81,7 @@ func unmanagedReasons(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
 		return []string{"any resources because maintenance mode is on; to turn it off, run crm maintenance off"}
 	}
-	for _, attr := range []unmanageAttr{unmanaged, inMaintenance} {
+	for _, attr := range []unmanageAttr{isManagedAttr, maintenanceAttr} {
 		if r.Managed || !attr.unmanages(r.Meta[attr.name]) {
 			continue
 		}
@@ -94,11 +95,11 @@ func unmanagedReasons(s *status.Status, r *status.Resource) (why []string) {
 }
 
 func resourceManage(ctx context.Context, c *Call) error {
-	return c.setUnmanaged(ctx, c.Args, unmanaged, false, inMaintenance)
+	return c.setUnmanaged(ctx, c.Args, isManagedAttr, false, maintenanceAttr)
 }
 
 func resourceUnmanage(ctx context.Context, c *Call) error {
-	return c.setUnmanaged(ctx, c.Args, unmanaged, true, inMaintenance)
+	return c.setUnmanaged(ctx, c.Args, isManagedAttr, true, maintenanceAttr)
 }
 
 func resourceMaintenance(ctx context.Context, c *Call) error {
@@ -109,14 +110,14 @@ func resourceMaintenance(ctx context.Context, c *Call) error {
 	if !ok {
 		return exit.Errorf(exit.Usage, "expected on or off after the resource")
 	}
-	return c.setUnmanaged(ctx, c.Args[:1], inMaintenance, on, unmanaged)
+	return c.setUnmanaged(ctx, c.Args[:1], maintenanceAttr, on, isManagedAttr)
 }
 
 // maintenance makes "crm maintenance on" or "off", for the named resources or else for the whole cluster.
 func maintenance(on bool) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		if len(c.Args) > 0 {
-			return c.setUnmanaged(ctx, c.Args, inMaintenance, on)
+			return c.setUnmanaged(ctx, c.Args, maintenanceAttr, on)
 		}
 		return c.update(ctx, "maintenance", func(root *cib.Element) (*cib.Element, error) {
 			return change.SetProperty(root, "maintenance-mode", strconv.FormatBool(on), c.Now()), nil

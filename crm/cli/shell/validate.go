@@ -31,9 +31,9 @@ func (sh *Shell) warnOfUnmonitored(before, after *cib.Element) {
 	if !sh.Source.Live() {
 		return
 	}
-	was, is := effective.Read(before, sh.Now()), effective.Read(after, sh.Now())
-	for _, r := range is.Resources() {
-		if readiness.Unmonitored(is, r.ID) && !readiness.Unmonitored(was, r.ID) {
+	oldView, newView := effective.Read(before, sh.Now()), effective.Read(after, sh.Now())
+	for _, r := range newView.Resources() {
+		if readiness.Unmonitored(newView, r.ID) && !readiness.Unmonitored(oldView, r.ID) {
 			sh.Warn(`%s: the cluster will not notice if it fails; add "op monitor interval=10s"`, r.ID)
 		}
 	}
@@ -50,10 +50,10 @@ func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Elem
 	var query []validate.Question
 	agents := map[string]resources.AgentID{}
 	for _, p := range verify.Primitives(after) {
-		old, there := known[p.ID]
-		same := there && old.Agent == p.Agent && maps.Equal(old.Params, p.Params) && maps.Equal(old.Meta, p.Meta)
+		old, existed := known[p.ID]
+		unchanged := existed && old.Agent == p.Agent && maps.Equal(old.Params, p.Params) && maps.Equal(old.Meta, p.Meta)
 		canValidate := p.Agent.Class == resources.ClassOCF || p.Agent.Class == resources.ClassSystemd
-		if same || p.Varies || !canValidate {
+		if unchanged || p.Varies || !canValidate {
 			continue
 		}
 		agents[p.ID] = p.Agent
@@ -84,7 +84,8 @@ func (sh *Shell) validateWithAgents(ctx context.Context, before, after *cib.Elem
 			unasked = append(unasked, a.Resource)
 		}
 	}
-	if slices.Sort(unasked); len(unasked) > 0 {
+	slices.Sort(unasked)
+	if len(unasked) > 0 {
 		sh.Warn("the parameters of %s were not validated, because no agent responded", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
 	}
 	return errors.Join(refused...)

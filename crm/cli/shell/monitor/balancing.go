@@ -36,14 +36,14 @@ const directorsInterval = 2 * time.Second
 
 // pollDirectors requests a poll if one is due. It is separate from the main poll, because a lost node delays it.
 func (m Model) pollDirectors() (Model, []Effect) {
-	b := &m.directors
-	balanced := slices.ContainsFunc(m.snapshot.Board.Resources, func(r display.ResourceState) bool {
+	state := &m.directors
+	hasDirector := slices.ContainsFunc(m.snapshot.Board.Resources, func(r display.ResourceState) bool {
 		return r.Agent == "ocf:systole:ipvs" || strings.HasSuffix(r.Agent, ":ldirectord")
 	})
-	if !balanced || b.waiting || m.now.Sub(b.polledAt) < directorsInterval {
+	if !hasDirector || state.waiting || m.now.Sub(state.polledAt) < directorsInterval {
 		return m, nil
 	}
-	b.waiting, b.polledAt = true, m.now
+	state.waiting, state.polledAt = true, m.now
 	return m, []Effect{{Directors: true}}
 }
 
@@ -58,23 +58,23 @@ func (m Model) balancing() []Line {
 	}
 	var standbys, unreachable []string
 	for _, n := range m.directors.nodes {
-		where := cmp.Or(n.Node, "this node")
+		node := cmp.Or(n.Node, "this node")
 		if n.Error != "" {
-			unreachable = append(unreachable, where)
+			unreachable = append(unreachable, node)
 		}
 		for _, d := range n.Silent {
-			add(Alert, " %s on %s is not responding: %s", d.Resource, where, d.Why)
+			add(Alert, " %s on %s is not responding: %s", d.Resource, node, d.Why)
 		}
 		for _, d := range n.Directors {
 			if d.Problem != "" {
-				add(Alert, " %s on %s: %s", d.Resource, where, d.Problem)
+				add(Alert, " %s on %s: %s", d.Resource, node, d.Problem)
 			}
 			if d.Role == control.Standby {
-				standbys = append(standbys, standby(d, where))
+				standbys = append(standbys, standby(d, node))
 				continue
 			}
 			for _, v := range d.Services {
-				out = append(out, service(v, where)...)
+				out = append(out, service(v, node)...)
 			}
 		}
 	}

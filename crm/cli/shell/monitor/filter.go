@@ -47,14 +47,15 @@ func (f filter) String() string {
 	return ""
 }
 
-// shown returns the matching resources, with the groups and clones around them. A member also matches by their names.
+// shown returns the resources that match the filter, with the groups and clones that contain them. A search also finds a member
+// by the ID of its container.
 func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
 	if snapshot == nil {
 		return nil
 	}
 	all := devicesLast(snapshot.Board.Resources)
 	switch {
-	case f.String() != "":
+	case f.String() != "": // the filter is active; see below
 	case f.details:
 		return all
 	default:
@@ -63,13 +64,14 @@ func (f filter) shown(snapshot *Snapshot) []display.ResourceState {
 	paths, keep := map[string][]string{}, map[string]bool{}
 	for _, r := range all {
 		paths[r.ID] = append(slices.Clip(paths[r.In]), r.ID)
-		about := append(slices.Clip(paths[r.ID]), r.Title, r.Agent, r.Label)
+		searchable := append(slices.Clip(paths[r.ID]), r.Title, r.Agent, r.Label)
 		for _, i := range r.Instances {
-			about = append(about, i.Node)
+			searchable = append(searchable, i.Node)
 		}
-		text := strings.ToLower(strings.Join(about, " "))
+		text := strings.ToLower(strings.Join(searchable, " "))
 		lacksWord := slices.ContainsFunc(strings.Fields(strings.ToLower(f.text)), func(word string) bool { return !strings.Contains(text, word) })
-		if _, hasProblem := problem.Of(snapshot.Problems, r.ID); !lacksWord && (hasProblem || !f.problems) {
+		_, hasProblem := problem.Of(snapshot.Problems, r.ID)
+		if !lacksWord && (hasProblem || !f.problems) {
 			for _, id := range paths[r.ID] {
 				keep[id] = true
 			}

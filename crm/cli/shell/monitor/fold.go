@@ -26,7 +26,7 @@ func primitivesByTop(all []display.ResourceState) map[string][]display.ResourceS
 // container's row then shows the instances of its first member.
 func folded(all []display.ResourceState) (rows []display.ResourceState) {
 	primitives := primitivesByTop(all)
-	folds := false
+	folds := false // whether the members of the current top-level resource are hidden
 	for _, r := range all {
 		if r.In != "" {
 			if !folds {
@@ -35,7 +35,8 @@ func folded(all []display.ResourceState) (rows []display.ResourceState) {
 			continue
 		}
 		members := primitives[r.ID]
-		if folds = (r.Title != "" || r.Labels != "") && alike(members); folds {
+		folds = (r.Title != "" || r.Labels != "") && allInSameState(members)
+		if folds {
 			first := members[0]
 			r.Instances, r.Disabled, r.Managed, r.Spare = first.Instances, first.Disabled, first.Managed, first.Spare
 		}
@@ -44,7 +45,7 @@ func folded(all []display.ResourceState) (rows []display.ResourceState) {
 	return rows
 }
 
-func alike(members []display.ResourceState) bool {
+func allInSameState(members []display.ResourceState) bool {
 	sameState := func(a, b display.InstanceState) bool {
 		a.ID = b.ID
 		return a == b

@@ -21,14 +21,14 @@ import (
 
 // Snapshot is the result of one poll of the cluster.
 type Snapshot struct {
-	Calm     string // the headline while there are no problems
-	Failover string // the forecast in one line
-	Farm     string // the roles of the nodes in a web farm
-	Board    display.Board
-	Status   api.Status
-	Problems []problem.Problem  // the worst first; the screen detects none itself
-	Weights  []lvs.Weight       // each node's share of the balanced load
-	Events   []api.HistoryEvent // the latest events, oldest first
+	HealthyHeadline string // the headline while there are no problems
+	Failover        string // the forecast in one line
+	Farm            string // the roles of the nodes in a web farm
+	Board           display.Board
+	Status          api.Status
+	Problems        []problem.Problem  // the worst first; the screen detects none itself
+	Weights         []lvs.Weight       // each node's share of the balanced load
+	Events          []api.HistoryEvent // the latest events, oldest first
 }
 
 // Model is the state of the screen. The zero value is the state before the first poll.
@@ -55,7 +55,7 @@ type page struct {
 	title   string
 	lines   []string
 	top     int // the first visible line
-	waiting int // number of the request that will bring the text, 0 when it is there
+	waiting int // the number of the request for the text, or 0 once the text has arrived
 }
 
 // confirmation is a change that waits for the user's "y".
@@ -63,7 +63,7 @@ type confirmation struct {
 	text    string   // what is asked
 	command []string // the arguments for crm
 	lines   []string // the preview of the change
-	waiting int      // the number of the request that will bring the preview, 0 when it is there
+	waiting int      // the number of the request for the preview, or 0 once it has arrived
 	refused bool     // the dry run failed, and lines says why
 }
 
@@ -152,7 +152,7 @@ func (m Model) Update(e Event) (Model, []Effect) {
 		case m.filter.typing && e != "ctrl-c":
 			return m.onSearchKey(e), nil
 		}
-		return m.onBoardKey(e)
+		return m.onMainScreenKey(e)
 	}
 	return m, nil
 }
@@ -171,7 +171,8 @@ func (m Model) onSearchKey(k Key) Model {
 // fixSelection moves the selection to a visible resource and node, if the selected ones have disappeared.
 func (m *Model) fixSelection() {
 	if rows := m.rows(); !slices.Contains(rows, m.resource) {
-		if m.resource = m.topOf(m.resource); !slices.Contains(rows, m.resource) {
+		m.resource = m.topOf(m.resource) // the selected member may have been folded into its group
+		if !slices.Contains(rows, m.resource) {
 			m.resource = first(rows)
 		}
 	}
@@ -203,19 +204,18 @@ func (m Model) nodes() (names []string) {
 	return names
 }
 
-// moved returns the name that is by places after from, clamped to the ends of the list.
-func moved(names []string, from string, by int) string {
+// moved returns the name that is offset positions after from, clamped to the ends of the list.
+func moved(names []string, from string, offset int) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return names[min(max(slices.Index(names, from)+by, 0), len(names)-1)]
+	return names[min(max(slices.Index(names, from)+offset, 0), len(names)-1)]
 }
 
-// pageKeys is how far page up and page down go.
-const pageKeys = 10
+// pageStep is how far page up and page down go.
+const pageStep = 10
 
-// onBoardKey handles a key on the main screen.
-func (m Model) onBoardKey(k Key) (Model, []Effect) {
+func (m Model) onMainScreenKey(k Key) (Model, []Effect) {
 	m.message = ""
 	before := m.node
 	switch k {
@@ -226,9 +226,9 @@ func (m Model) onBoardKey(k Key) (Model, []Effect) {
 	case "down", "j":
 		m.resource = moved(m.rows(), m.resource, 1)
 	case "pgup":
-		m.resource = moved(m.rows(), m.resource, -pageKeys)
+		m.resource = moved(m.rows(), m.resource, -pageStep)
 	case "pgdn", " ":
-		m.resource = moved(m.rows(), m.resource, pageKeys)
+		m.resource = moved(m.rows(), m.resource, pageStep)
 	case "home", "g":
 		m.resource = first(m.rows())
 	case "end", "G":
@@ -236,7 +236,8 @@ func (m Model) onBoardKey(k Key) (Model, []Effect) {
 	case "left":
 		m.node = moved(m.nodes(), m.node, -1)
 	case "tab": // for keyboards without arrows
-		if m.node = moved(m.nodes(), m.node, 1); m.node == before {
+		m.node = moved(m.nodes(), m.node, 1)
+		if m.node == before { // wrap around
 			m.node = first(m.nodes())
 		}
 	case "right":
@@ -412,9 +413,9 @@ func (m Model) onPageKey(k Key) (Model, []Effect) {
 	case "down", "j":
 		p.top++
 	case "pgup":
-		p.top -= pageKeys
+		p.top -= pageStep
 	case "pgdn", " ":
-		p.top += pageKeys
+		p.top += pageStep
 	case "home", "g":
 		p.top = 0
 	case "end", "G":
@@ -450,7 +451,7 @@ func times(n int) string {
 	if n == 1 {
 		return "once"
 	}
-	if n >= 1000000 {
+	if n >= 1000000 { // the score INFINITY
 		return "permanently"
 	}
 	return fmt.Sprint(n, " times")

@@ -9,7 +9,8 @@ import (
 	"systole/crm/view/incident"
 )
 
-// This file shows the daemon's problems: above the table as far as there is room, and in full on a page.
+// This file shows the daemon's problems, grouped into incidents (a problem with its causes). They appear above the table as far
+// as there is room, and in full on a page.
 
 // othersShown is how many problems after the worst get a line above the table.
 const othersShown = 2
@@ -30,15 +31,15 @@ func (m Model) problems(width, height int) []Line {
 	cause, remedy := causeAndRemedy(all[0], width, height-len(out)-min(len(others), 1))
 	room := height - len(out) - len(remedy)
 	// The other incidents leave noticeLines for the cause, but get one line if there is any room.
-	listed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
+	othersListed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
 	if cause != "" {
-		out = append(out, styled(Plain, clipped("  "+cause, width, room-listed))...)
+		out = append(out, styled(Plain, clipped("  "+cause, width, room-othersListed))...)
 	}
 	out = append(out, styled(Plain, remedy)...)
-	for i, p := range others[:max(listed, 0)] {
+	for i, p := range others[:max(othersListed, 0)] {
 		more := ""
-		if i == listed-1 && listed < len(others) {
-			more = fmt.Sprintf("  and %d more (press p)", len(others)-listed)
+		if i == othersListed-1 && othersListed < len(others) {
+			more = fmt.Sprintf("  and %d more (press p)", len(others)-othersListed)
 		}
 		out = append(out, append(line(styleOf(p.Problem), clipped(m.headline(p.Problem), width-len(more), 1)[0]), Span{more, Quiet}))
 	}
@@ -47,23 +48,23 @@ func (m Model) problems(width, height int) []Line {
 
 // causeAndRemedy returns the texts for the root cause of an incident. The remedy includes its command only if all of it
 // fits in height, because the rest of the remedy says when the command is safe.
-func causeAndRemedy(in incident.Incident, width, height int) (cause string, remedy []string) {
-	root := in.Causes[0]
+func causeAndRemedy(inc incident.Incident, width, height int) (cause string, remedy []string) {
+	root := inc.Causes[0]
 	advice := incident.AdviceOn(root)
 	remedyAt := 0 // the sentences before it describe the cause
 	if root.Remedy != "" {
 		remedyAt = len(advice.Sentences) - 1
 	}
-	if root.ID() != in.ID() {
+	if root.ID() != inc.ID() {
 		cause = root.Summary + ". "
 	}
 	cause = strings.TrimSpace(cause + strings.Join(advice.Sentences[:remedyAt], " "))
 	text := "  " + strings.Join(advice.Sentences[remedyAt:], " ")
-	whole := slices.Concat(wrap(text, width), wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
-	if advice.Command == "" || len(whole) > height {
+	withCommand := slices.Concat(wrap(text, width), wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
+	if advice.Command == "" || len(withCommand) > height {
 		return cause, clipped(text, width, height)
 	}
-	return cause, whole
+	return cause, withCommand
 }
 
 func (m Model) headline(p problem.Problem) string {
@@ -94,7 +95,7 @@ func (m Model) problemsInFull() (lines []string) {
 	return lines
 }
 
-// staleReason returns the problem, if any, because of which the known state of a node is out of date.
+// staleReason reports whether the known state of a node is out of date, and returns the problem that causes this.
 func (m Model) staleReason(node string) (problem.Problem, bool) {
 	return problem.Obscuring(m.snapshot.Problems, m.snapshot.Status.Node, node)
 }

@@ -25,8 +25,8 @@ type Cluster struct {
 }
 
 const (
-	maxPollInterval = time.Second            // problems and pending actions change without a commit
-	minPollInterval = 200 * time.Millisecond // a busy cluster commits more often
+	maxPollInterval = time.Second            // poll even without a commit, because problems and pending actions change
+	minPollInterval = 200 * time.Millisecond // limits polling while a busy cluster commits all the time
 )
 
 // terminal draws the model and delivers key presses. The empty key means that the window was resized.
@@ -123,7 +123,7 @@ func (l *loop) poll(ctx context.Context) {
 			l.Watch(ctx, func() {
 				select {
 				case changes <- struct{}{}:
-				default: // one is waiting already
+				default: // a notification is already pending
 				}
 			})
 			wake.Sleep(ctx, maxPollInterval)

@@ -37,7 +37,7 @@ func facts(t *testing.T, name string, changes ...string) *Snapshot {
 	}
 	v := display.View{Status: status.Unpack(root, start), Updated: start}
 	problems := health.Find(health.Facts{Status: v.Status, Now: start})
-	return &Snapshot{Board: v.Board(), Calm: health.HealthyHeadline(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
+	return &Snapshot{Board: v.Board(), HealthyHeadline: health.HealthyHeadline(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
 }
 
 // play changes facts in the ways that the golden screens name.

@@ -23,38 +23,38 @@ const (
 
 // table renders as many rows and columns as fit, around the selected resource and node.
 func (m Model) table(width, height int) []Line {
-	b, shown := m.snapshot.Board, m.filter.shown(m.snapshot)
-	names := m.nameColumn(width)
-	cell := minCellWidth
-	for _, n := range b.Nodes {
-		cell = max(cell, min(displaywidth.String(clean(n.Name))+1, maxCellWidth))
-		if _, old := m.staleReason(n.Name); old {
-			cell = max(cell, staleCellWidth)
+	board, shown := m.snapshot.Board, m.filter.shown(m.snapshot)
+	nameWidth := m.nameColumn(width)
+	cellWidth := minCellWidth
+	for _, n := range board.Nodes {
+		cellWidth = max(cellWidth, min(displaywidth.String(clean(n.Name))+1, maxCellWidth))
+		if _, isStale := m.staleReason(n.Name); isStale {
+			cellWidth = max(cellWidth, staleCellWidth)
 		}
 	}
-	nodes := window(len(b.Nodes), slices.Index(m.nodes(), m.node), max((width-names)/cell, 1))
+	nodes := window(len(board.Nodes), slices.Index(m.nodes(), m.node), max((width-nameWidth)/cellWidth, 1))
 	var out []Line
 	if text := m.filter.String(); text != "" {
-		out = append(out, line(Plain, cut(fmt.Sprintf("%s: %d of %d rows (esc: all)", text, len(shown), len(b.Resources)), width)))
+		out = append(out, line(Plain, cut(fmt.Sprintf("%s: %d of %d rows (esc: all)", text, len(shown), len(board.Resources)), width)))
 	}
 	rows := window(len(shown), slices.IndexFunc(shown, func(r display.ResourceState) bool { return r.ID == m.resource }), max(height-len(out)-2, 1))
 
-	head, states := Line{{fit(rangeLabel(nodes, len(b.Nodes), "nodes "), names), Quiet}}, Line{{fit(rangeLabel(rows, len(shown), ""), names), Quiet}}
-	for _, n := range b.Nodes[nodes.from:nodes.to] {
+	head, states := Line{{fit(rangeLabel(nodes, len(board.Nodes), "nodes "), nameWidth), Quiet}}, Line{{fit(rangeLabel(rows, len(shown), ""), nameWidth), Quiet}}
+	for _, n := range board.Nodes[nodes.from:nodes.to] {
 		style := Plain
 		if n.Name == m.node {
 			style = Selected
 		}
-		head = append(head, Span{fit(n.Name, cell-1), style}, Span{" ", Plain})
+		head = append(head, Span{fit(n.Name, cellWidth-1), style}, Span{" ", Plain})
 		word, style := nodeWord(n), nodeStyle(n)
-		if p, old := m.staleReason(n.Name); old {
+		if p, isStale := m.staleReason(n.Name); isStale {
 			word, style = staleNodeWord(p, n)
 		}
-		states = append(states, Span{fit(word, cell), style})
+		states = append(states, Span{fit(word, cellWidth), style})
 	}
 	out = append(out, head.within(width), states.within(width))
 	for _, r := range shown[rows.from:rows.to] {
-		out = append(out, m.row(r, b.Nodes[nodes.from:nodes.to], names, cell, width).within(width))
+		out = append(out, m.row(r, board.Nodes[nodes.from:nodes.to], nameWidth, cellWidth, width).within(width))
 	}
 	return out
 }
@@ -62,13 +62,13 @@ func (m Model) table(width, height int) []Line {
 // span is a half-open range of indexes.
 type span struct{ from, to int }
 
-// window returns the range of room entries, out of all, that is centred on chosen as far as possible.
-func window(all, chosen, room int) span {
-	if all <= room {
-		return span{0, all}
+// window returns a range of size entries out of total, centred on the index selected as far as possible.
+func window(total, selected, size int) span {
+	if total <= size {
+		return span{0, total}
 	}
-	from := min(max(chosen-room/2, 0), all-room)
-	return span{from, from + room}
+	from := min(max(selected-size/2, 0), total-size)
+	return span{from, from + size}
 }
 
 // rangeLabel returns a label such as "nodes 1-5 of 12", or "" if everything is visible.
@@ -91,12 +91,12 @@ func (m Model) nameColumn(width int) int {
 // label returns a resource's name with its address or unit, indented by its depth in groups and clones.
 func (m Model) label(r display.ResourceState) string {
 	depth := 0
-	for in := r.In; in != "" && depth < 4; depth++ {
-		i := slices.IndexFunc(m.snapshot.Board.Resources, func(x display.ResourceState) bool { return x.ID == in })
+	for parent := r.In; parent != "" && depth < 4; depth++ {
+		i := slices.IndexFunc(m.snapshot.Board.Resources, func(x display.ResourceState) bool { return x.ID == parent })
 		if i < 0 {
 			break
 		}
-		in = m.snapshot.Board.Resources[i].In
+		parent = m.snapshot.Board.Resources[i].In
 	}
 	name, labels := r.Heading()
 	text := strings.Repeat("  ", depth) + name
@@ -106,11 +106,12 @@ func (m Model) label(r display.ResourceState) string {
 	return text
 }
 
-// row renders one resource. names and cell are column widths. A resource with a problem is marked with "!".
-func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, cell, width int) Line {
-	l := Line{{" ", Plain}, {" ", Plain}, {fit(m.label(r), names-3), Plain}, {" ", Plain}}
+// row renders one resource. A resource with a problem is marked with "!".
+func (m Model) row(r display.ResourceState, nodes []display.NodeState, nameWidth, cellWidth, width int) Line {
+	const cursor, problemMark, name = 0, 1, 2 // the first spans of the line
+	l := Line{{" ", Plain}, {" ", Plain}, {fit(m.label(r), nameWidth-3), Plain}, {" ", Plain}}
 	if r.ID == m.resource {
-		l[0].Text, l[2].Style = ">", Selected
+		l[cursor].Text, l[name].Style = ">", Selected
 	}
 	if len(r.Instances) == 0 {
 		return append(l, Span{r.Kind, Quiet})
@@ -124,9 +125,9 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 	}
 	p, hasProblem := problem.Of(m.snapshot.Problems, ids...)
 	if hasProblem {
-		l[1], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
+		l[problemMark], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
 	}
-	if !slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Node != "" }) {
+	if !slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Node != "" }) { // it runs nowhere
 		if p.Kind == problem.Down && !r.Disabled {
 			return append(l, remark)
 		}
@@ -154,12 +155,12 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 		if p.Kind == problem.Down && style == Good {
 			word, style = "down", styleOf(p)
 		}
-		if _, old := m.staleReason(n.Name); old && word != "-" && word != unknown {
+		if _, isStale := m.staleReason(n.Name); isStale && word != "-" && word != unknown {
 			word, style = "was "+word, Quiet
 		}
-		l = append(l, Span{fit(word, cell), style})
+		l = append(l, Span{fit(word, cellWidth), style})
 	}
-	if names+len(nodes)*cell+len(remark.Text) > width {
+	if nameWidth+len(nodes)*cellWidth+len(remark.Text) > width {
 		return l
 	}
 	return append(l, remark)

@@ -83,7 +83,8 @@ func (t *fullScreen) read() {
 		var k Key
 		switch e := e.(type) {
 		case *tcell.EventKey:
-			if k = keyNames[e.Key()]; e.Key() == tcell.KeyRune {
+			k = keyNames[e.Key()]
+			if e.Key() == tcell.KeyRune {
 				k = Key(e.Str())
 			}
 		case *tcell.EventResize:
@@ -147,7 +148,7 @@ func (t *dumb) read() {
 		for _, r := range string(typed[:n]) {
 			k := Key(r)
 			switch r {
-			case 3:
+			case '\x03':
 				k = "ctrl-c"
 			case '\r', '\n':
 				k = "enter"
@@ -184,7 +185,7 @@ func (t *dumb) keys() <-chan Key { return t.pressed }
 
 func (t *dumb) close() {
 	close(t.ended)
-	for range t.pressed { // until nobody reads the keyboard
+	for range t.pressed { // wait until the goroutine that reads the keyboard has ended
 	}
 	term.Restore(int(os.Stdin.Fd()), t.before)
 }

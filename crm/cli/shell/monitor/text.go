@@ -48,7 +48,7 @@ func plain(lines []Line) []string {
 	return texts
 }
 
-// clean neutralizes control characters.
+// clean neutralizes control characters, so that a name or message cannot control the terminal.
 func clean(text string) string { return display.OneLine(text) }
 
 // cut shortens a text to width by replacing its middle with "..", because long names often differ only at the end.
@@ -75,7 +75,7 @@ func fit(text string, width int) string {
 	return text + strings.Repeat(" ", max(width-displaywidth.String(text), 0))
 }
 
-// wrap breaks a text into lines at its blanks; later ones are indented. The width is at least 8.
+// wrap breaks a text into lines at its blanks, and indents the continuation lines. width must be at least 8.
 func wrap(text string, width int) []string {
 	text = clean(text)
 	if displaywidth.String(text) <= width {
@@ -84,16 +84,16 @@ func wrap(text string, width int) []string {
 	start := len(text) - len(strings.TrimLeft(text, " *"))
 	indent := strings.Repeat(" ", min(start+2, width/2))
 	var lines []string
-	now := text[:start]
+	current := text[:start]
 	for word := range strings.SplitAfterSeq(text[start:], " ") {
-		if displaywidth.String(strings.TrimRight(now+word, " ")) > width && strings.TrimLeft(now, " *") != "" {
-			lines, now = append(lines, strings.TrimRight(now, " ")), indent
+		if displaywidth.String(strings.TrimRight(current+word, " ")) > width && strings.TrimLeft(current, " *") != "" {
+			lines, current = append(lines, strings.TrimRight(current, " ")), indent
 		}
-		now += word
-		for displaywidth.String(strings.TrimRight(now, " ")) > width { // a word wider than the screen
-			head := displaywidth.TruncateString(now, width, "")
-			lines, now = append(lines, head), indent+strings.TrimPrefix(now, head)
+		current += word
+		for displaywidth.String(strings.TrimRight(current, " ")) > width { // a word wider than the screen
+			head := displaywidth.TruncateString(current, width, "")
+			lines, current = append(lines, head), indent+strings.TrimPrefix(current, head)
 		}
 	}
-	return append(lines, strings.TrimRight(now, " "))
+	return append(lines, strings.TrimRight(current, " "))
 }

@@ -42,13 +42,13 @@ func (m Model) View(width, height int) []Line {
 	}
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)
-	want := 0
+	sectionLines := 0
 	for _, s := range sections[:len(sections)-1] { // past events get only the room that the table leaves
 		if len(s.lines) > 0 {
-			want += len(s.lines) + 1
+			sectionLines += len(s.lines) + 1
 		}
 	}
-	table := m.table(width, max(room-want, room*2/3))
+	table := m.table(width, max(room-sectionLines, room*2/3))
 	if !m.unreachableSince.IsZero() {
 		table = styled(Quiet, plain(table))
 	}
@@ -78,20 +78,20 @@ func (m Model) header(width int) []Line {
 		}
 		return append([]Line{title}, styled(Alert, clipped(m.unreachableNotice(), width, noticeLines))...)
 	}
-	b, st := m.snapshot.Board, m.snapshot.Status
+	board, st := m.snapshot.Board, m.snapshot.Status
 	online := 0
-	for _, n := range b.Nodes {
+	for _, n := range board.Nodes {
 		if n.Online {
 			online++
 		}
 	}
 	name := cmp.Or(st.Cluster, "cluster")
 	dc := "no DC"
-	if b.DC != "" {
-		dc = "DC " + b.DC
+	if board.DC != "" {
+		dc = "DC " + board.DC
 	}
-	state := fmt.Sprintf("%s  %d of %d nodes online", dc, online, len(b.Nodes))
-	if slices.ContainsFunc(b.Nodes, func(n display.NodeState) bool { _, old := m.staleReason(n.Name); return old }) {
+	state := fmt.Sprintf("%s  %d of %d nodes online", dc, online, len(board.Nodes))
+	if slices.ContainsFunc(board.Nodes, func(n display.NodeState) bool { _, isStale := m.staleReason(n.Name); return isStale }) {
 		state = "only " + st.Node + " is known to be online"
 	}
 	text := fmt.Sprintf(" %s  %s", cut(clean(name), width/3), clean(state))
@@ -100,13 +100,13 @@ func (m Model) header(width int) []Line {
 		out = append(out, styled(Alert, clipped(m.unreachableNotice(), width, noticeLines))...)
 	}
 	if m.unreachableSince.IsZero() && len(m.snapshot.Problems) == 0 {
-		out = append(out, styled(Good, clipped("OK: "+m.snapshot.Calm, width, 1))...)
+		out = append(out, styled(Good, clipped("OK: "+m.snapshot.HealthyHeadline, width, 1))...)
 	}
 	if m.unreachableSince.IsZero() && m.snapshot.Farm != "" {
 		out = append(out, styled(Plain, clipped(m.snapshot.Farm, width, 1))...)
 	}
-	if b.Danger != "" {
-		out = append(out, styled(Warning, clipped("Data is not protected: "+b.Danger, width, noticeLines))...)
+	if board.Danger != "" {
+		out = append(out, styled(Warning, clipped("Data is not protected: "+board.Danger, width, noticeLines))...)
 	}
 	return out
 }
@@ -175,19 +175,16 @@ func (l Line) within(width int) Line {
 
 func (m Model) sections(width int) []section {
 	return []section{
-		{"now", "crm cluster status", wrapped(m.pendingActions(), width)},
-		{"load balancing", "press b", wrapped(m.balancing(), width)},
-		{"lately", "press v", wrapped(m.recentEvents(), width)},
+		{"now", "crm cluster status", wrapLines(m.pendingActions(), width)},
+		{"load balancing", "press b", wrapLines(m.balancing(), width)},
+		{"lately", "press v", wrapLines(m.recentEvents(), width)},
 	}
 }
 
-// wrapped breaks lines of one style that are too wide.
-func wrapped(lines []Line, width int) []Line {
+func wrapLines(lines []Line, width int) []Line {
 	var out []Line
 	for _, l := range lines {
-		for _, text := range wrap(l.String(), width) {
-			out = append(out, line(l[0].Style, text))
-		}
+		out = append(out, styled(l[0].Style, wrap(l.String(), width))...)
 	}
 	return out
 }
@@ -296,12 +293,10 @@ func (m Model) footer(width, height int) []Line {
 		for _, l := range q.lines {
 			texts = append(texts, wrap(l, width)...)
 		}
-		if most := height - 2; len(texts) > most {
-			texts = append(texts[:most-1:most-1], fmt.Sprintf("  and %d more lines", len(texts)-most+1))
+		if maxLines := height - 2; len(texts) > maxLines {
+			texts = append(texts[:maxLines-1:maxLines-1], fmt.Sprintf("  and %d more lines", len(texts)-maxLines+1))
 		}
-		for _, t := range texts {
-			out = append(out, line(Plain, t))
-		}
+		out = append(out, styled(Plain, texts)...)
 		if q.refused {
 			return append(out, line(Quiet, "This cannot be done. Press any key to go back."))
 		}
@@ -341,7 +336,8 @@ func (p *page) view(width, height int) []Line {
 		texts = []string{"Asking..."}
 	}
 	for _, l := range p.lines[min(p.top, len(p.lines)):] {
-		if texts = append(texts, wrap(l, width)...); len(texts) > height {
+		texts = append(texts, wrap(l, width)...)
+		if len(texts) > height {
 			break
 		}
 	}
