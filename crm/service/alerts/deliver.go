@@ -29,28 +29,29 @@ type Deliverer struct {
 
 // Deliver makes one attempt to deliver c, until ctx ends. The error never contains a secret.
 func (d Deliverer) Deliver(ctx context.Context, c Call) error {
-	lend := d.WithSecrets
-	if lend == nil {
-		lend = func(_ context.Context, _ string, params map[string]string, run func(map[string]string, []string) resources.Result) resources.Result {
+	withSecrets := d.WithSecrets
+	if withSecrets == nil {
+		withSecrets = func(_ context.Context, _ string, params map[string]string, run func(map[string]string, []string) resources.Result) resources.Result {
 			return run(params, nil)
 		}
 	}
-	asked := map[string]string{c.ID: c.Recipient} // a webhook's address may be all that protects it
-	maps.Copy(asked, c.Params)
-	var failed error // with secrets in its text
-	r := lend(ctx, c.Alert, asked, func(params map[string]string, missing []string) resources.Result {
+	unresolved := map[string]string{c.ID: c.Recipient} // the recipient may be a secret too, such as a webhook's URL
+	maps.Copy(unresolved, c.Params)
+	var rawErr error // not redacted yet, so only its type may be used
+	r := withSecrets(ctx, c.Alert, unresolved, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {
 			return resources.Result{Reason: fmt.Sprintf("secret \"%s\" is not set on this node; run crm resource secret -C set %s %s", strings.Join(missing, `", "`), c.Alert, missing[0])}
 		}
 		c.Params = maps.Clone(params)
 		c.Recipient = params[c.ID]
 		delete(c.Params, c.ID)
-		does := runAgent
+		deliver := runAgent
 		if c.IsBuiltin() {
-			does = builtins[c.Path].deliver
+			deliver = builtins[c.Path].deliver
 		}
-		if failed = does(ctx, c); failed != nil {
-			return resources.Result{Reason: failed.Error()}
+		rawErr = deliver(ctx, c)
+		if rawErr != nil {
+			return resources.Result{Reason: rawErr.Error()}
 		}
 		return resources.Result{}
 	})
@@ -60,7 +61,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("timed out after %v: %s", cmp.Or(c.Timeout, DefaultTimeout), r.Reason)
 	}
-	if b, ok := errors.AsType[busyError](failed); ok {
+	if b, ok := errors.AsType[busyError](rawErr); ok {
 		return busyError{errors.New(r.Reason), b.wait}
 	}
 	return errors.New(r.Reason)

@@ -31,21 +31,21 @@ const (
 	maxInbox   = 1000 // CIB versions and events that Run has not processed yet
 	// holdTime is how long other nodes keep the events that the DC must send, in case it fails. An election takes less.
 	holdTime = 10 * time.Second
-	// mailInterval is the minimum time between two mails to a recipient; events are batched meanwhile. Problems skip it.
+	// mailInterval is the minimum time between two mails to a recipient; events are batched meanwhile. A problem is sent at once.
 	mailInterval = 10 * time.Second
 	// shutdownTimeout is how long Run waits for cancelled deliveries before it returns.
 	shutdownTimeout = 2 * time.Second
 )
 
-// Dispatcher turns the changes of one node's CIB into events, and delivers them to each target in order. Set the exported
-// fields before calling Run. As under Pacemaker 2.1.5, programs run on every node for node and fencing events, and on the
-// affected node for resource events. The DC alone sends attribute events and the built-in types; a new DC repeats what its
+// Dispatcher turns the changes of one node's CIB into events, and delivers them to each target in order. Set the exported fields
+// before calling Run. As under Pacemaker 2.1.5, alert programs run on every node for node and fencing events, and on the affected
+// node for resource events. Only the DC sends attribute events and the built-in types such as mail. A new DC repeats what its
 // predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that node.
 type Dispatcher struct {
 	Node, Cluster string
 	// Deliver makes one delivery attempt. Its context carries the alert's timeout.
 	Deliver func(context.Context, Call) error
-	// Began reports whether a CIB already records this run of the daemon. Older CIBs are replayed history, and cause no alerts.
+	// Began reports whether a CIB records this run of the daemon as joined. Older CIBs are replays, and cause no alerts.
 	Began func(*cib.CIB) bool
 	DC    func() bool // reports whether this node is the DC
 	// Known returns the node's newest CIB, even before Began is true.
@@ -73,7 +73,6 @@ type input struct {
 	update incident.Update
 }
 
-// targetQueue holds the pending calls for one target.
 type targetQueue struct {
 	mu      sync.Mutex
 	waiting []Call
@@ -101,14 +100,15 @@ func (t *Dispatcher) Announce(u incident.Update) {
 }
 
 // post adds an item to the inbox. If the inbox is full, events are dropped, but the newest CIB is always kept.
-func (t *Dispatcher) post(n input) {
+func (t *Dispatcher) post(item input) {
 	t.mu.Lock()
 	full := len(t.inbox) >= maxInbox
-	if last := len(t.inbox) - 1; full && n.cib != nil && t.inbox[last].cib != nil {
-		t.inbox = t.inbox[:last] // the next comparison covers both changes
+	last := len(t.inbox) - 1
+	if full && item.cib != nil && t.inbox[last].cib != nil {
+		t.inbox = t.inbox[:last] // replace the last CIB; the comparison with the new one covers both changes
 	}
-	if !full || n.cib != nil {
-		t.inbox = append(t.inbox, n)
+	if !full || item.cib != nil {
+		t.inbox = append(t.inbox, item)
 	}
 	t.mu.Unlock()
 	wake.Nudge(t.wakeup)
@@ -132,33 +132,34 @@ func (t *Dispatcher) Run(ctx context.Context) {
 		inbox := t.inbox
 		t.inbox = nil
 		t.mu.Unlock()
-		for _, n := range inbox {
-			t.process(n, time.Now())
+		for _, item := range inbox {
+			t.process(item, time.Now())
 		}
 		t.dispatch(ctx)
 	}
 }
 
 // process derives the events from one inbox item, and queues those that this node must send.
-func (t *Dispatcher) process(n input, now time.Time) {
-	if n.update.Changed != nil {
-		t.announce(n.update, now)
+func (t *Dispatcher) process(item input, now time.Time) {
+	if item.update.Changed != nil {
+		t.announce(item.update, now)
 		return
 	}
-	events := n.events
-	if n.cib != nil {
+	events := item.events
+	if item.cib != nil {
 		before := t.last
 		t.last = nil
-		if t.Began(n.cib) {
-			t.last = n.cib
+		if t.Began(item.cib) {
+			t.last = item.cib
 		}
-		if before == nil || t.last == nil || n.cib.Configuration().Child("alerts").Child("alert") == nil {
+		hasAlerts := item.cib.Configuration().Child("alerts").Child("alert") != nil
+		if before == nil || t.last == nil || !hasAlerts {
 			return
 		}
-		events = Between(before, n.cib, now)
+		events = Between(before, item.cib, now)
 		addTitles(events, t.services)
 	}
-	if t.last == nil { // until the cluster knows this run, only the pair's state is reported
+	if t.last == nil { // until Began is true, only the state of a two-node cluster is reported
 		for _, e := range events {
 			if e.Kind == Pair {
 				t.queueForTargets(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })
@@ -172,7 +173,7 @@ func (t *Dispatcher) process(n input, now time.Time) {
 		return
 	}
 	targets := Targets(t.last.Configuration(), now)
-	if dc {
+	if dc { // this node may have just become the DC, so send what the old DC may have missed
 		for _, e := range t.held {
 			t.queueForTargets(targets, e, func(to Target) bool { return to.sentByDC(e) })
 		}
@@ -194,7 +195,7 @@ func (t *Dispatcher) process(n input, now time.Time) {
 	}
 }
 
-// announce mails the incidents, and gives all other targets each problem.
+// announce reports problems. A mail target gets incidents (groups of related problems); any other target gets each problem.
 func (t *Dispatcher) announce(u incident.Update, now time.Time) {
 	for _, to := range Targets(t.Known().Configuration(), now) {
 		selected := u.Only(to.wantsProblem)
@@ -233,54 +234,54 @@ func (t *Dispatcher) queueForTargets(targets []Target, e Event, mine func(Target
 func (t *Dispatcher) queue(to Target, e Event) {
 	t.number++
 	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
-	l := t.queues[c.ID]
-	if l == nil {
-		l = &targetQueue{urgent: make(chan struct{}, 1)}
-		t.queues[c.ID] = l
+	q := t.queues[c.ID]
+	if q == nil {
+		q = &targetQueue{urgent: make(chan struct{}, 1)}
+		t.queues[c.ID] = q
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.waiting) >= maxWaiting {
-		l.dropped++
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) >= maxWaiting {
+		q.dropped++
 		return
 	}
-	l.waiting = append(l.waiting, c)
+	q.waiting = append(q.waiting, c)
 }
 
 // dispatch starts a goroutine for each non-empty queue that has none. Events that were queued together share a mail.
 func (t *Dispatcher) dispatch(ctx context.Context) {
-	for _, l := range t.queues {
-		l.mu.Lock()
-		if slices.ContainsFunc(l.waiting, func(c Call) bool { return c.Kind == Problem }) {
-			wake.Nudge(l.urgent)
+	for _, q := range t.queues {
+		q.mu.Lock()
+		if slices.ContainsFunc(q.waiting, func(c Call) bool { return c.Kind == Problem }) {
+			wake.Nudge(q.urgent)
 		}
-		if !l.busy && len(l.waiting) > 0 {
-			l.busy = true
-			t.wait.Go(func() { t.drainQueue(ctx, l) })
+		if !q.busy && len(q.waiting) > 0 {
+			q.busy = true
+			t.wait.Go(func() { t.drainQueue(ctx, q) })
 		}
-		l.mu.Unlock()
+		q.mu.Unlock()
 	}
 }
 
 // drainQueue delivers the calls of one target in order, until the queue is empty.
-func (t *Dispatcher) drainQueue(ctx context.Context, l *targetQueue) {
+func (t *Dispatcher) drainQueue(ctx context.Context, q *targetQueue) {
 	for {
-		l.mu.Lock()
-		if len(l.waiting) == 0 || ctx.Err() != nil {
-			l.busy, l.waiting = false, nil
-			l.mu.Unlock()
+		q.mu.Lock()
+		if len(q.waiting) == 0 || ctx.Err() != nil {
+			q.busy, q.waiting = false, nil
+			q.mu.Unlock()
 			return
 		}
-		c, dropped := l.waiting[0], l.dropped
-		l.waiting, l.dropped = l.waiting[1:], 0
+		c, dropped := q.waiting[0], q.dropped
+		q.waiting, q.dropped = q.waiting[1:], 0
 		if c.batches() {
-			for _, later := range l.waiting {
+			for _, later := range q.waiting {
 				c.Later = append(c.Later, later.Event)
 			}
-			l.waiting, l.urgent = nil, make(chan struct{}, 1)
+			q.waiting, q.urgent = nil, make(chan struct{}, 1)
 		}
-		urgent := l.urgent
-		l.mu.Unlock()
+		urgent := q.urgent
+		q.mu.Unlock()
 		if dropped > 0 {
 			t.Log.Warn("alerts dropped: the queue is full", "alert", c.Alert, "recipient", c.ID, "count", dropped)
 		}

@@ -78,8 +78,8 @@ type Event struct {
 	// Service is a virtual service of the director Resource, Server one of its real servers, "" for the quorum.
 	Service, Server string
 
-	// Problem is the problem being announced. The event for a mail has Incidents instead, and in Unresolved the other
-	// incidents that are still open.
+	// Problem is the problem being announced. The event for a mail has Incidents (groups of related problems) instead, and
+	// Unresolved lists the other incidents that are still open.
 	Problem               problem.Problem
 	Incidents, Unresolved []incident.Incident
 }
@@ -92,10 +92,11 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 		if !state.Exists() {
 			continue
 		}
-		of := Event{Time: now, Node: state.Name, NodeID: state.ID}
-		nodes = append(append(nodes, membershipEvents(of, old, state)...), fencingEvents(of, old, state)...)
-		attributes = append(attributes, attributeChanges(of, old, state)...)
-		ops = append(ops, operations(of, old, state)...)
+		base := Event{Time: now, Node: state.Name, NodeID: state.ID}
+		nodes = append(nodes, membershipEvents(base, old, state)...)
+		nodes = append(nodes, fencingEvents(base, old, state)...)
+		attributes = append(attributes, attributeChanges(base, old, state)...)
+		ops = append(ops, operations(base, old, state)...)
 	}
 	slices.SortStableFunc(ops, func(a, b operation) int {
 		return cmp.Or(strings.Compare(a.event.Node, b.event.Node), cmp.Compare(a.call, b.call))
@@ -109,7 +110,6 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 	return events
 }
 
-// addTitles sets the Title of resource events.
 func addTitles(events []Event, services func() catalog.Index) {
 	for i, e := range events {
 		if e.Kind == Resource && !e.Routine() {
@@ -133,23 +133,23 @@ func membershipEvents(e Event, old, state command.NodeRecord) []Event {
 	return []Event{e}
 }
 
-// attributeChanges reports transient attributes that were set, changed or deleted.
-func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) {
-	of.Kind = Attribute
+// attributeChanges returns an event for each transient attribute that was set, changed or deleted. base has the time and the node.
+func attributeChanges(base Event, old, state command.NodeRecord) (events []Event) {
+	base.Kind = Attribute
 	if old.SameAttributes(state) {
 		return nil
 	}
 	was, is := transientAttributes(old), transientAttributes(state)
 	for _, p := range is {
 		if i := slices.IndexFunc(was, func(w cib.Attr) bool { return w.Name == p.Name }); i < 0 || was[i].Value != p.Value {
-			of.Attribute, of.Value, of.Desc = p.Name, redact.Value(p.Name, p.Value), "set"
-			events = append(events, of)
+			base.Attribute, base.Value, base.Desc = p.Name, redact.Value(p.Name, p.Value), "set"
+			events = append(events, base)
 		}
 	}
 	for _, w := range was {
 		if !slices.ContainsFunc(is, func(p cib.Attr) bool { return w.Name == p.Name }) {
-			of.Attribute, of.Value, of.Desc = w.Name, "", "deleted"
-			events = append(events, of)
+			base.Attribute, base.Value, base.Desc = w.Name, "", "deleted"
+			events = append(events, base)
 		}
 	}
 	return events
@@ -174,13 +174,13 @@ func (o operation) same(p operation) bool {
 }
 
 // operations returns the results that are new in a node's history, except for probes that found what was expected.
-func operations(of Event, old, state command.NodeRecord) (out []operation) {
+func operations(base Event, old, state command.NodeRecord) (out []operation) {
 	for was, is := range command.ChangedHistories(old, state) {
 		for op := range is.Operations() {
 			if op.Pending() || op.Same(was.Operation(op.ID())) {
 				continue
 			}
-			if r := result(of, is.Resource(), op); !r.event.isProbe() || r.event.Failed() {
+			if r := result(base, is.Resource(), op); !r.event.isProbe() || r.event.Failed() {
 				out = append(out, r)
 			}
 		}
@@ -188,13 +188,13 @@ func operations(of Event, old, state command.NodeRecord) (out []operation) {
 	return out
 }
 
-// lateResultAge is the age from which a result keeps its own timestamp instead of that of the log entry. The history has
-// only whole seconds, but a node that was cut off reports its results much later.
+// lateResultAge is the age from which a result keeps its own timestamp, as when a node that was cut off reports it much later.
+// A younger result gets the time of the log entry, which is more precise than the history's whole seconds.
 const lateResultAge = 5 * time.Second
 
 // result converts one recorded operation to an event.
-func result(of Event, rsc string, op command.Operation) operation {
-	e := of
+func result(base Event, rsc string, op command.Operation) operation {
+	e := base
 	e.Kind, e.Resource, e.Task, e.Reason = Resource, rsc, string(op.Action()), op.Reason()
 	e.RC, e.Status, e.Interval, e.Took = int(op.Code()), op.Status(), op.Interval(), op.Took()
 	if key, err := transition.ParseKey(op.Key()); err == nil {
@@ -207,7 +207,7 @@ func result(of Event, rsc string, op command.Operation) operation {
 	return operation{e, op.Call()}
 }
 
-// OwnClient is the client of the fencings that the cluster decides on.
+// OwnClient is the client name that is recorded for a fencing that the cluster itself has decided on.
 const OwnClient = "systoled"
 
 // By formats the action, client and origin of a fencing for [command.Fencing.By].
@@ -219,7 +219,7 @@ func fencingEvents(e Event, old, state command.NodeRecord) []Event {
 	if is.At.IsZero() || is == old.Fenced {
 		return nil
 	}
-	task, by, _ := strings.Cut(is.By, " ")
+	task, by, _ := strings.Cut(is.By, " ")           // By is "ACTION CLIENT ORIGIN"; see the function By
 	e.Kind, e.Task = Fencing, cmp.Or(task, "reboot") // a DC of an earlier release records no action
 	e.Reason = is.Cause
 	client, _, _ := strings.Cut(by, " ")

@@ -25,8 +25,8 @@ func appendLine(_ context.Context, c Call) error {
 		return err
 	}
 	_, err = fmt.Fprintf(f, "%s %s\n", c.Time.Format(time.RFC3339), c.Text())
-	if ended := f.Close(); err == nil {
-		err = ended
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
 	}
 	return err
 }

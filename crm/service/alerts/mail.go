@@ -42,8 +42,8 @@ var canonicalName = net.DefaultResolver.LookupCNAME
 // resolveTimeout bounds the search for this machine's name: the DNS may be what has just failed.
 const resolveTimeout = 2 * time.Second
 
-// localNames returns this machine's name for the default sender address and for EHLO. Both are the given name, or else the
-// fully qualified host name. If there is neither, EHLO gets the IP address (RFC 5321, 4.1.4).
+// localNames returns this machine's name for the default sender address and for EHLO. Both are given (the attribute helo), or
+// else the fully qualified form of host. If there is neither, EHLO gets the IP address own (RFC 5321, 4.1.4).
 func localNames(ctx context.Context, given, host string, own netip.Addr) (sender, ehlo string) {
 	if given != "" {
 		return given, given
@@ -58,7 +58,8 @@ func localNames(ctx context.Context, given, host string, own netip.Addr) (sender
 	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && hostNamePattern().MatchString(name) {
 		return name, name
 	}
-	if own = own.Unmap().WithZone(""); own.Is6() {
+	own = own.Unmap().WithZone("")
+	if own.Is6() {
 		return cmp.Or(host, "localhost"), "[IPv6:" + own.String() + "]"
 	}
 	return cmp.Or(host, "localhost"), "[" + own.String() + "]"
@@ -83,7 +84,6 @@ func server(t Target) (host, port string, err error) {
 	return host, port, nil
 }
 
-// hostPort reads a host, or host:port.
 func hostPort(given, defaultPort string) (host, port string, err error) {
 	if ip, err := netip.ParseAddr(given); err == nil { // a bare IPv6 address contains colons
 		return ip.String(), defaultPort, nil
@@ -105,11 +105,11 @@ func sendMail(ctx context.Context, c Call) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	secure := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
+	tlsConfig := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
 	local := conn.RemoteAddr().(*net.TCPAddr).IP.IsLoopback()
-	plain := c.Params["tls"] == "no" || local
-	if port == "465" && c.Params["tls"] != "no" {
-		conn, plain = tls.Client(conn, secure), true
+	skipStartTLS := c.Params["tls"] == "no" || local
+	if port == "465" && c.Params["tls"] != "no" { // this port expects TLS from the first byte
+		conn, skipStartTLS = tls.Client(conn, tlsConfig), true
 	}
 	s, err := smtp.NewClient(conn, host)
 	if err != nil {
@@ -126,8 +126,8 @@ func sendMail(ctx context.Context, c Call) error {
 	if err := s.Hello(ehlo); err != nil {
 		return err
 	}
-	if !plain {
-		if err := startTLS(s, ehlo, secure); err != nil {
+	if !skipStartTLS {
+		if err := startTLS(s, ehlo, tlsConfig); err != nil {
 			return fmt.Errorf("cannot set up TLS with %s: %w; set tls=no to send without TLS", host, err)
 		}
 	}

@@ -76,13 +76,13 @@ func groupEvents(events []Event) (incidents, unresolved []incident.Incident, oth
 	return incidents, unresolved, others
 }
 
-// subjectLine picks an open incident, else a failure, else a resolved incident, else the first event. For a resolved
-// incident it also names what is still open, which may have had no mail of its own.
+// subjectLine picks the subject: an open incident (a group of related problems), else a failure, else a resolved incident, else
+// the first event. With a resolved incident it also names one that is still open, which may have had no mail of its own.
 func subjectLine(incidents, unresolved []incident.Incident, others []Event) string {
-	failed := slices.IndexFunc(others, Event.Failed)
+	firstFailure := slices.IndexFunc(others, Event.Failed)
 	switch {
-	case len(incidents) == 0, failed >= 0 && incidents[0].Over():
-		return others[max(failed, 0)].Text()
+	case len(incidents) == 0, firstFailure >= 0 && incidents[0].Over():
+		return others[max(firstFailure, 0)].Text()
 	case incidents[0].Over() && len(unresolved) > 0:
 		return incidents[0].Headline() + ". Still open: " + unresolved[0].Summary
 	}

@@ -27,30 +27,33 @@ const (
 // deliver delivers c. A program runs once; a built-in type is retried until the alert's timeout, or for problemRetryPeriod
 // if c has a problem. Delays that the receiver requests extend the deadline, by up to maxRetryAfter in total.
 func (t *Dispatcher) deliver(ctx context.Context, c Call) error {
-	end, spare := time.Now().Add(c.timeLimit()), maxRetryAfter
+	deadline, extensionLeft := time.Now().Add(c.timeLimit()), maxRetryAfter
 	if c.IsBuiltin() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
-		end = time.Now().Add(problemRetryPeriod)
+		deadline = time.Now().Add(problemRetryPeriod)
 	}
 	for {
-		attempt, cancel := context.WithTimeout(ctx, min(c.timeLimit(), time.Until(end)))
+		attempt, cancel := context.WithTimeout(ctx, min(c.timeLimit(), time.Until(deadline)))
 		err := t.Try(attempt, c)
 		cancel()
 		wait := retryInterval
-		if b, ok := errors.AsType[busyError](err); ok && spare > 0 {
-			wait = min(max(b.wait, time.Second), spare)
-			end, spare = end.Add(wait), spare-wait
+		if b, ok := errors.AsType[busyError](err); ok && extensionLeft > 0 {
+			wait = min(max(b.wait, time.Second), extensionLeft)
+			deadline, extensionLeft = deadline.Add(wait), extensionLeft-wait
 		}
-		if err == nil || !c.IsBuiltin() || !wake.Sleep(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
+		if err == nil || !c.IsBuiltin() {
+			return err
+		}
+		if !wake.Sleep(ctx, min(wait, time.Until(deadline))) || !time.Now().Before(deadline) {
 			return err
 		}
 		var configured bool
-		if c.Target, configured = t.currentTarget(c.ID); !configured { // somebody may have corrected it meanwhile
+		c.Target, configured = t.currentTarget(c.ID) // the user may have corrected or deleted the alert meanwhile
+		if !configured {
 			return err
 		}
 	}
 }
 
-// timeLimit returns the timeout of one attempt.
 func (t Target) timeLimit() time.Duration { return cmp.Or(t.Timeout, DefaultTimeout) }
 
 // currentTarget looks a target up in the current configuration. It returns false if the target is gone or disabled.
@@ -76,7 +79,8 @@ func (t *Dispatcher) Try(ctx context.Context, c Call) error {
 func (t *Dispatcher) recordAttempt(target string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.failing[target] = err; err == nil {
+	t.failing[target] = err
+	if err == nil {
 		delete(t.failing, target)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// extension reports whether the server has an extension, and with which parameters. Package smtp knows neither keywords in lower
-// case nor the old form AUTH=LOGIN, and does not show the server's list, so EHLO is repeated if it finds nothing (RFC 5321, 4.1.4).
+// extension reports whether the server has an SMTP extension, and with which parameters. Package smtp misses keywords in lower
+// case and the old form AUTH=LOGIN. So if it finds nothing, EHLO is sent again (RFC 5321, 4.1.4), and the reply is parsed here.
 func extension(s *smtp.Client, ehlo, keyword string) (has bool, params string) {
 	if has, params = s.Extension(keyword); has {
 		return has, strings.ToUpper(params)
@@ -36,7 +36,6 @@ func startTLS(s *smtp.Client, ehlo string, secure *tls.Config) error {
 	return s.StartTLS(secure)
 }
 
-// smtpCommand sends one line to the server and reads the reply.
 func smtpCommand(s *smtp.Client, line string) (code int, text string, err error) {
 	if err := s.Text.PrintfLine("%s", line); err != nil {
 		return 0, "", err
@@ -51,8 +50,8 @@ const (
 	authUnsupported = 504
 )
 
-// login authenticates by the first of our mechanisms that the server offers and supports; a rejected password is not tried again.
-// Each of them gives the password away to a listener, CRAM-MD5 by a dictionary attack, so all need TLS unless the server is on this machine.
+// login authenticates with the first mechanism that the server offers and supports. A rejected password is not tried again. An
+// eavesdropper can recover the password from all of them, even CRAM-MD5, so TLS is required unless the server is local.
 func login(s *smtp.Client, ehlo string, local bool, user, password string) error {
 	if _, encrypted := s.TLSConnectionState(); !encrypted && !local {
 		return errors.New("refusing to send the password over an unencrypted connection: use a port with TLS (587 or 465), and do not set tls=no")

@@ -45,7 +45,6 @@ func validSNMP(t Target) error {
 	return err
 }
 
-// receiver parses the recipient as HOST or HOST:PORT.
 func receiver(t Target) (host string, port uint16, err error) {
 	host, number, err := hostPort(t.Recipient, "162")
 	if err == nil {
@@ -66,6 +65,7 @@ func baseOID(t Target) (string, error) {
 	valid := len(parts) >= 2 && len(parts) <= maxParts-2
 	for i, p := range parts {
 		n, err := strconv.ParseUint(p, 10, 32)
+		// In an OID, the first number is at most 2, and the second is below 40.
 		valid = valid && err == nil && (i > 0 || n <= 2) && (i != 1 || n < 40)
 	}
 	if !valid {
@@ -97,7 +97,7 @@ func sendTrap(ctx context.Context, c Call) error {
 	if err != nil {
 		return err
 	}
-	answer, err := wantsInform(c.Target)
+	inform, err := wantsInform(c.Target)
 	if err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func sendTrap(ctx context.Context, c Call) error {
 		return err
 	}
 	defer s.Close()
-	reply, err := s.SendTrap(gosnmp.SnmpTrap{Variables: notification(c, oid, uptime()), IsInform: answer})
+	reply, err := s.SendTrap(gosnmp.SnmpTrap{Variables: notification(c, oid, uptime()), IsInform: inform})
 	switch {
-	case err != nil && answer:
+	case err != nil && inform:
 		return fmt.Errorf("no answer from %s: %w", net.JoinHostPort(host, strconv.Itoa(int(port))), err)
 	case err != nil:
 		return err
-	case answer && reply.Error != gosnmp.NoError:
+	case inform && reply.Error != gosnmp.NoError:
 		return fmt.Errorf("%s returned %v", host, reply.Error)
 	}
 	return nil

@@ -14,8 +14,8 @@ var layouts = map[byte]string{
 	'T': "15:04:05", 'x': "01/02/06", 'X': "15:04:05", 'y': "06", 'Y': "2006", 'z': "-0700", 'Z': "MST",
 }
 
-// strftime writes a time as date(1) does in the C locale. %6N and %06N are the first six digits of the
-// nanoseconds. What it does not know stays as it is.
+// strftime formats a time as date(1) does in the C locale. %6N and %06N are the first six digits of the nanoseconds. Unknown
+// conversions are copied unchanged.
 func strftime(format string, t time.Time) string {
 	var b strings.Builder
 	for i := 0; i < len(format); i++ {

@@ -18,8 +18,7 @@ import (
 	"systole/crm/problem"
 )
 
-// DefaultTimeout and DefaultFormat are those of an alert that sets no timeout and no
-// timestamp-format (Pacemaker Explained, "Alert Meta-Attributes").
+// DefaultTimeout and DefaultFormat apply to an alert without timeout or timestamp-format (Pacemaker Explained, "Alert Meta-Attributes").
 const (
 	DefaultTimeout = 30 * time.Second
 	DefaultFormat  = "%H:%M:%S.%06N"
@@ -36,9 +35,9 @@ type Target struct {
 	Timeout time.Duration
 	Format  string // of the timestamp, as for date(1)
 
-	timeout string   // as written
+	timeout string   // the timeout as it is configured, for Check
 	kinds   []Kind   // the kinds of event that the alert selects
-	names   []string // of attributes; empty means all
+	names   []string // the node attributes that the alert selects; empty means all
 }
 
 // IsBuiltin reports whether the target is a built-in type, such as mail, instead of a program.
@@ -56,11 +55,11 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 		t.kinds, t.names = selectedKinds(a.Child("select"))
 		recipients := slices.Collect(a.Each("recipient"))
 		if len(recipients) == 0 {
-			recipients = []*cib.Element{nil}
+			recipients = []*cib.Element{nil} // an alert without recipients is still one target
 		}
 		for _, to := range recipients {
-			meta, ok := settings(v, "meta_attributes", to, a)
-			if !ok {
+			meta, enabled := settings(v, "meta_attributes", to, a)
+			if !enabled {
 				continue
 			}
 			t.Params, _ = settings(v, "instance_attributes", to, a)
@@ -91,7 +90,7 @@ func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 			}
 		}
 	}
-	if slices.Contains(names, clitext.Problems) {
+	if slices.Contains(names, clitext.Problems) { // the schema has no selector for problems, so a reserved attribute name selects them
 		kinds = append(kinds, Problem)
 	}
 	if slices.Contains(kinds, Resource) { // the schema has no selector for real servers
@@ -105,15 +104,15 @@ func selectedKinds(choice *cib.Element) (kinds []Kind, names []string) {
 
 // Wants reports whether the target is to receive the event.
 func (t Target) Wants(e Event) bool {
-	return slices.Contains(t.kinds, e.Kind) &&
-		(e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)) &&
-		!(t.IsBuiltin() && e.Routine())
+	attributeSelected := e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)
+	onlyForPrograms := e.Routine()
+	return slices.Contains(t.kinds, e.Kind) && attributeSelected && !(onlyForPrograms && t.IsBuiltin())
 }
 
 // wantsProblem reports whether the target is to receive a problem. A program never gets the problem of its own failure.
 func (t Target) wantsProblem(p problem.Problem) bool {
-	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.IsBuiltin() // that would fail again, in a loop
-	return !own && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
+	ownFailure := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.IsBuiltin() // that would fail again, in a loop
+	return !ownFailure && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
 }
 
 // topics returns the kinds of event by which an alert can select a kind of problem.
@@ -149,7 +148,7 @@ func settings(v *effective.View, tag string, of ...*cib.Element) (out map[string
 	return out, ok
 }
 
-// fencingTask is the task of every fencing, as Pacemaker 2.1.5 gives it; the description has the action.
+// fencingTask is the CRM_alert_task of every fencing, as under Pacemaker 2.1.5. The actual action is in CRM_alert_desc.
 const fencingTask = "st_notify_fence"
 
 // field is one named value of an event, which an agent gets as CRM_alert_NAME.

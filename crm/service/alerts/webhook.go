@@ -57,7 +57,8 @@ func postWebhook(ctx context.Context, c Call) error {
 	}
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	err = fmt.Errorf("the server returned %s: %s", answer.Status, OneLine(strings.ToValidUTF8(redact.Blotter(c.Recipient).Replace(string(text)), "?")))
-	if wait, hasDelay := retryAfter(answer.Header, time.Now()); hasDelay && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable) {
+	busy := answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable
+	if wait, hasDelay := retryAfter(answer.Header, time.Now()); hasDelay && busy {
 		return busyError{err, wait}
 	}
 	return err
@@ -70,8 +71,8 @@ func retryAfter(h http.Header, now time.Time) (wait time.Duration, present bool)
 		return time.Duration(seconds) * time.Second, true
 	}
 	at, err := http.ParseTime(value)
-	if there, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = there
+	if serverTime, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = serverTime
 	}
 	return max(at.Sub(now), 0), err == nil
 }

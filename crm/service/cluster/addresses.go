@@ -11,7 +11,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file keeps the addresses of all nodes on the disk. They have a file of their own, which older releases leave alone.
+// This file stores the addresses of all nodes on disk. They are in a separate file, so that older releases do not overwrite them.
 
 // Addresses are the "ip:port" addresses of nodes, by name.
 type Addresses map[string][]string
@@ -36,7 +36,8 @@ func (d *Dir) ownerOf(addr string, members []Member) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, m := range members {
-		if links := d.links[m.Name]; slices.Contains(links, addr) || len(links) == 0 && m.Addr == addr {
+		links := d.links[m.Name]
+		if slices.Contains(links, addr) || (len(links) == 0 && m.Addr == addr) {
 			return m.Name
 		}
 	}
@@ -56,7 +57,8 @@ func (d *Dir) setAddresses(changed Addresses) error {
 		}
 		d.links = next
 	}
-	if own := changed[d.identity.Node]; len(own) > 0 && own[0] != d.identity.Addr { // older releases read it there
+	// Older releases read this node's address from the identity file, so update that too.
+	if own := changed[d.identity.Node]; len(own) > 0 && own[0] != d.identity.Addr {
 		id := d.identity
 		id.Addr = own[0]
 		if err := d.writeJSON(fileIdentity, id); err != nil {

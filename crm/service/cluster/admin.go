@@ -8,8 +8,7 @@ import (
 	"systole/crm/api"
 )
 
-// Admin administers the cluster of a running daemon; it is a thin client of
-// [Server.AdminHandler]. Errors are *[api.Error] with the exit status to end with.
+// Admin is the client of [Server.AdminHandler]. Its errors are *[api.Error], with the exit status for the command.
 type Admin struct{ API *api.Client }
 
 // TokenRequest asks for a join token.
@@ -106,8 +105,8 @@ func (a Admin) RotateKeys(ctx context.Context, r RotateRequest) (Report, error) 
 }
 
 // Backup writes an archive for [Restore] to w. The resources' secrets are encrypted with the passphrase. Without a
-// passphrase they are omitted, and left is their number.
-func (a Admin) Backup(ctx context.Context, w io.Writer, passphrase Secret) (left int, err error) {
+// passphrase they are left out, and omitted is their number.
+func (a Admin) Backup(ctx context.Context, w io.Writer, passphrase Secret) (omitted int, err error) {
 	reply, err := call[backupReply](ctx, a.API, pathBackup, backupRequest{passphrase})
 	if err != nil {
 		return 0, err

@@ -19,15 +19,13 @@ import (
 	"systole/crm/exit"
 )
 
-// This file creates and restores backups. A backup holds the CIB, the events, and, encrypted with a passphrase, the secrets
-// and console accounts. It has no certificates or keys: a restored cluster gets new ones, so it trusts no node of the old
-// cluster.
+// This file creates and restores backups. A backup holds the CIB, the events, and, encrypted with a passphrase, the secrets and
+// console accounts. It has no certificates or keys: a restored cluster gets new ones, so it trusts no node of the old cluster.
 
-// manifest describes a backup.
 type manifest struct {
 	Format  int       `json:"format"`
 	Cluster string    `json:"cluster"`
-	Node    string    `json:"node"` // that made it
+	Node    string    `json:"node"` // the node that made the backup
 	Made    time.Time `json:"made"`
 	// Nodes are all nodes and where they were reached; earlier releases did not write it.
 	Nodes map[string]string `json:"nodes,omitempty"`
@@ -41,7 +39,7 @@ const (
 	backupFormat   = 1
 	backupManifest = "manifest.json"
 	backupCIB      = "cib.xml"
-	backupSecrets  = "secrets.sealed" // absent without any, and without a passphrase
+	backupSecrets  = "secrets.sealed" // absent if there are no secrets, or no passphrase was given
 	maxBackup      = 64 << 20         // uncompressed
 )
 
@@ -52,17 +50,17 @@ func (s *Server) backup(ctx context.Context, r backupRequest) (backupReply, erro
 		return backupReply{}, err
 	}
 	var secrets []byte
-	count := 0
+	omitted := 0
 	if s.o.Secrets != nil {
 		var plain Secret
-		if plain, count, err = s.o.Secrets(); err != nil {
+		if plain, omitted, err = s.o.Secrets(); err != nil {
 			return backupReply{}, err
 		}
-		if count > 0 && len(r.Passphrase) > 0 {
+		if omitted > 0 && len(r.Passphrase) > 0 {
 			if secrets, err = seal(plain, r.Passphrase); err != nil {
 				return backupReply{}, refuse(api.CodeUsage, "%v", err)
 			}
-			count = 0
+			omitted = 0 // the secrets are in the backup, so none is omitted
 		}
 	}
 	members, err := s.o.Host.Members(ctx)
@@ -81,7 +79,7 @@ func (s *Server) backup(ctx context.Context, r backupRequest) (backupReply, erro
 	}
 	id := s.o.Dir.Identity()
 	b, err := archive(manifest{backupFormat, id.Cluster, id.Node, s.o.Now().UTC().Truncate(time.Second), nodes, events, s.o.Dir.Addresses()}, xml, secrets)
-	return backupReply{b, count}, err
+	return backupReply{b, omitted}, err
 }
 
 func archive(m manifest, xml, secrets []byte) ([]byte, error) {
@@ -189,8 +187,9 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	if err := CheckName(m.Cluster); err != nil {
 		return Report{}, refuse(int(exit.DataErr), "the backup has an invalid cluster name: %v", err)
 	}
-	if own := m.Links[o.Node]; o.More == nil && slices.Contains(own, o.Addr) {
-		o.More = slices.DeleteFunc(slices.Clone(own), func(a string) bool { return a == o.Addr })
+	knownLinks := m.Links[o.Node]
+	if o.More == nil && slices.Contains(knownLinks, o.Addr) {
+		o.More = slices.DeleteFunc(slices.Clone(knownLinks), func(a string) bool { return a == o.Addr })
 	}
 	if !o.Force {
 		if err := checkOldClusterDown(ctx, m, append([]string{o.Addr}, o.More...)); err != nil {
@@ -230,7 +229,7 @@ func checkOldClusterDown(ctx context.Context, old manifest, self []string) error
 	}
 	others = slices.DeleteFunc(expandLinks(others, old.Links), func(m Member) bool { return m.Addr == "" || slices.Contains(self, m.Addr) })
 	alive := responders(ctx, others, func(ctx context.Context, m Member) bool {
-		_, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{}) // no CA has that fingerprint
+		_, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{}) // a running daemon causes ErrWrongCA
 		return errors.Is(err, transport.ErrWrongCA)
 	})
 	if len(alive) > 0 {
@@ -239,7 +238,7 @@ func checkOldClusterDown(ctx context.Context, old manifest, self []string) error
 	return nil
 }
 
-// renumberEvents gives restored events IDs at index 1 of the new log. That entry is Raft's configuration, and has no events.
+// renumberEvents gives restored events the IDs of entry 1 of the new Raft log. They cannot collide, as that entry has no events.
 func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	for i := range events {
 		events[i].ID = fmt.Sprintf("1.%d", i)
@@ -247,7 +246,7 @@ func renumberEvents(events []api.HistoryEvent) []api.HistoryEvent {
 	return events
 }
 
-// singleNodeCIB removes the status and all other nodes from a CIB, and returns their names. node keeps its ID and attributes.
+// singleNodeCIB removes the status and all other nodes from a CIB. It also returns the removed nodes' names.
 func singleNodeCIB(doc *cib.Element, node string) (*cib.Element, []string) {
 	var others []string
 	self := cib.New("node", "id", "1", "uname", node)

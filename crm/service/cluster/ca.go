@@ -22,7 +22,7 @@ const (
 	renewBefore = 120 * 24 * time.Hour
 	// warnBefore is how long before its expiry the status warns of a certificate.
 	warnBefore = 30 * 24 * time.Hour
-	// backdate covers clocks that differ a little.
+	// backdate makes a new certificate valid from an hour ago, in case the nodes' clocks differ a little.
 	backdate = time.Hour
 )
 
@@ -55,7 +55,8 @@ func newAuthority(clusterName string, now time.Time) (*authority, error) {
 	return &authority{cert, key}, nil
 }
 
-// issue signs a certificate for node, which records the trust's generation. Only the public key is taken from the request.
+// issue signs a certificate for node. Only the public key is taken from the request. The certificate records the current
+// [Trust] generation, so that a revocation rejects only the certificates that were issued before it.
 func (a *authority) issue(request []byte, node string, generation uint64, now time.Time) (der []byte, err error) {
 	csr, err := x509.ParseCertificateRequest(request)
 	if err != nil {

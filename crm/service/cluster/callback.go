@@ -11,7 +11,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file tests, before a join, whether the cluster can reach the new node.
+// This file tests, before a join, whether the cluster can reach the new node: the new node asks the cluster to connect back to it.
 
 const (
 	callBackPath = "/join/call-back"
@@ -28,7 +28,7 @@ type callBackReply struct {
 func checkReachable(ctx context.Context, host string, ca transport.Fingerprint, r joinRequest) error {
 	stop, err := listenForCallBack(r.Addr)
 	if err != nil {
-		return nil // behind NAT, the address is not this machine's
+		return nil // skip the test: behind NAT, this machine cannot listen at its public address
 	}
 	defer stop()
 	reply, err := postJoin[callBackReply](ctx, host, callBackPath, ca, r)
@@ -44,7 +44,7 @@ func checkReachable(ctx context.Context, host string, ca transport.Fingerprint, 
 
 // listenForCallBack listens at addr until stop is called. It accepts TCP connections, and echoes the greeting over UDP.
 func listenForCallBack(addr string) (stop func(), err error) {
-	tcp, err := net.Listen("tcp", addr) // the kernel completes the handshake
+	tcp, err := net.Listen("tcp", addr) // no Accept is needed, because the kernel completes the handshake
 	if err != nil {
 		return nil, err
 	}

@@ -25,9 +25,8 @@ type InitOptions struct {
 	Now     time.Time
 }
 
-// Init makes a new cluster of this one node: CA, certificate, cluster key,
-// identity and first CIB. Nothing is started; systoled finds the files.
-// The report says what was made and what to do next.
+// Init creates the files of a new one-node cluster: CA, certificate, cluster key, identity and first CIB. It starts nothing;
+// systoled reads the files when it starts. The report says what was created and what to do next.
 func Init(o InitOptions) (Report, error) {
 	if err := CheckName(o.Cluster); err != nil {
 		return Report{}, refuse(api.CodeUsage, "cluster name: %v", err)
@@ -134,6 +133,7 @@ func makeDir(path string) (*Dir, error) {
 	if err := os.Chmod(path, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot restrict the permissions of %s: %w", path, err)
 	}
+	// Unless the node has left its cluster in good order, an existing store may still be valuable.
 	if _, err := os.Lstat(d.file(fileLeft)); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(d.StorePath()); err == nil {
 			return nil, refuse(api.CodeExists, "%s contains cluster data but no node identity. The data was left untouched, because it may be the only copy of a cluster's CIB. To continue, move %s out of the way", path, d.StorePath())
@@ -142,7 +142,8 @@ func makeDir(path string) (*Dir, error) {
 	if err := os.RemoveAll(d.StorePath()); err != nil {
 		return nil, fmt.Errorf("cannot remove the store left over from this node's previous cluster: %w", err)
 	}
-	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileFormPeer, fileTokens, fileLeft) // also of a restore that was cut short
+	// An interrupted restore may also have left some of these files.
+	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileFormPeer, fileTokens, fileLeft)
 }
 
 // howToLeave returns the remedy for a node that is in the wrong cluster.

@@ -31,17 +31,17 @@ const (
 	fileIssued      = "issued.json" // names of all certificates
 	fileFirstCIB    = "first-cib.xml"
 	fileFirstEvents = "first-events.json"
-	fileFormer      = "former-keys.json" // until the secrets are sealed with the present key
+	fileFormer      = "former-keys.json" // old cluster keys, until the secrets are re-encrypted
 	dirSecrets      = "secrets"
 	fileMembers     = "members.json"
 	fileLinks       = "links.json"
-	fileFormPeer    = "form-peer"
-	fileFormToken   = "form-token"
-	fileLeft        = "left"
-	fileAudit       = "audit.log" // appended to
+	fileFormPeer    = "form-peer"  // the address of the machine that Form has invited
+	fileFormToken   = "form-token" // the join token that Form has received
+	fileLeft        = "left"       // says when this node left its last cluster
+	fileAudit       = "audit.log"  // appended to
 )
 
-// ErrNoCluster is a directory without a cluster.
+// ErrNoCluster means that the cluster directory contains no cluster.
 var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" to create a cluster, or \"crm cluster join HOST\" to join an existing one (you need a token from a node in that cluster)")
 
 // Identity says which node of which cluster this is.
@@ -53,13 +53,12 @@ type Identity struct {
 	Addr      string    `json:"addr"` // as others reach it
 	Witness   bool      `json:"witness,omitempty"`
 	Joined    time.Time `json:"joined"`
-	// Bootstrap marks the node that init or restore made: with an empty store
-	// it begins the cluster alone, with the CIB of [Dir.FirstCIB].
+	// Bootstrap marks the node that init or restore has created. It starts the cluster alone, with the CIB of [Dir.FirstCIB].
 	Bootstrap bool `json:"bootstrap,omitempty"`
 }
 
-// Dir is the cluster directory (conf: cluster-dir) of a node that is in a
-// cluster: 0700, every file 0600. Safe for concurrent use; one per process.
+// Dir is a member's cluster directory (the setting cluster-dir), which holds its identity, keys and peers. The directory has
+// mode 0700, and every file 0600. A Dir is safe for concurrent use. A process must open only one.
 type Dir struct {
 	path string
 
@@ -273,7 +272,6 @@ func (d *Dir) readCertificate() error {
 	return nil
 }
 
-// nodeCertificate pairs a certificate with its key.
 func nodeCertificate(der []byte, key *ecdsa.PrivateKey) (tls.Certificate, error) {
 	leaf, err := x509.ParseCertificate(der)
 	if err != nil {
@@ -296,8 +294,7 @@ func (d *Dir) readCAKey() error {
 	return nil
 }
 
-// caFrom pairs a CA key with its certificate in the trust; nil when the key is
-// of a CA that is no longer in it.
+// caFrom pairs a CA key with its certificate in t. It returns nil if t no longer contains that CA.
 func caFrom(t Trust, keyPEM []byte) (*authority, error) {
 	key, err := decodeKey(keyPEM)
 	if err != nil {
@@ -332,7 +329,6 @@ func (d *Dir) sync() error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// withDiskFullHint adds the remedy to an error of a full disk.
 func withDiskFullHint(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: free some space on that file system", err)

@@ -7,9 +7,9 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file isolates a node that "crm cluster recover" has declared lost. Such nodes may boot with their old files, and
-// form a majority of the old cluster: they would fence the survivor and start the services a second time. So a node that
-// any other node rejects at startup is "disowned", and refuses all connections.
+// This file isolates a node that "crm cluster recover" has declared lost. Such nodes may boot with their old files, and form a
+// majority of the old cluster: they would fence the survivor and start the services a second time. So at startup a node asks
+// whether the others still accept it. If any of them does not, the node is "disowned", and refuses all connections.
 
 // probeMembership asks all nodes once whether they still accept this one, and sets disowned if any does not.
 func (s *Server) probeMembership(ctx context.Context) {
@@ -26,6 +26,6 @@ func (s *Server) probeMembership(ctx context.Context) {
 // credentials returns the directory's credentials. On a disowned node, they reject all other nodes.
 func (s *Server) credentials() transport.Credentials {
 	c := s.o.Dir.Credentials()
-	c.Apart = s.disowned.Load()
+	c.Apart = s.disowned.Load() // Apart makes the transport refuse every peer
 	return c
 }

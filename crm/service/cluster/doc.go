@@ -1,13 +1,10 @@
-// Package cluster forms a cluster and keeps its identity: certificates, the
-// cluster key, join tokens, backup and recovery. Its protocol and
-// the reasons are in DESIGN.md.
+// Package cluster forms a cluster and keeps its identity: certificates, the cluster key, join tokens, backup and recovery.
 //
 // The crm shell calls [Init], [Join], [Restore] and [Recover] while the daemon is stopped, and uses the [Admin] client
 // while it runs. The daemon opens a [Dir] and mounts a [Server], which renews certificates and fetches newer keys
 // ([Trust]). The Server changes the cluster only through a [Host]. crm/consensus/store decides who votes.
 //
-// State on disk is owned by [Dir], one per process, which locks itself. No key,
-// token or secret is ever logged, printed by %v, or part of an error.
+// [Dir] owns the state on disk. No key, token or secret is ever logged, printed by %v, or part of an error.
 package cluster
 
 import (
@@ -23,7 +20,7 @@ const (
 	ProtocolMin = 1
 )
 
-// Compatible reports whether a node that speaks protocol can be in one cluster with this one.
+// Compatible returns an error unless a node with this protocol version can be in one cluster with this node.
 func Compatible(protocol int) error {
 	if protocol < ProtocolMin || protocol > Protocol {
 		return fmt.Errorf("the other node uses protocol %d, but this node supports %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
@@ -31,8 +28,7 @@ func Compatible(protocol int) error {
 	return nil
 }
 
-// DefaultPort is the TCP and UDP port of a node (conf: bind); chosen because no
-// service of the usual clusters has it.
+// DefaultPort is the default TCP and UDP port of a node (the setting bind). No service that clusters usually run has it.
 const DefaultPort = 7737
 
 const (

@@ -16,7 +16,8 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file lets two machines that share a secret form a cluster without a copied token. DESIGN.md has the protocol.
+// This file lets two machines that share a secret form a cluster, without a person copying a join token. The founder creates
+// the cluster, and sends a token over TLS that the secret authenticates. The other machine then joins with that token.
 
 // FormOptions are the arguments of [Form].
 type FormOptions struct {
@@ -35,11 +36,11 @@ type FormOptions struct {
 const (
 	formInterval = 500 * time.Millisecond // between attempts
 	formExchange = 10 * time.Second       // for one connection, during which both sides write to their disks
-	formReceipt  = "\n"
+	formReceipt  = "\n"                   // what the joining machine sends once it has saved the token
 )
 
-// Form waits until the peer calls it too, or ctx ends. The machine with the lower address then founds the cluster. On the other one, Form
-// returns when it has joined, for which the founder's daemon must have been started.
+// Form waits until the peer calls Form too, or ctx ends. The machine with the lower address is the founder, and returns once it
+// has created the cluster. The other machine returns when it has joined, which needs the founder's daemon to be started.
 func Form(ctx context.Context, o FormOptions) (Report, error) {
 	if err := CheckName(o.Cluster); err != nil {
 		return Report{}, refuse(api.CodeUsage, "cluster name: %v", err)
@@ -67,14 +68,13 @@ func Form(ctx context.Context, o FormOptions) (Report, error) {
 	return f.retry(ctx, func() (Report, error) { return f.createAsFounder(ctx, l) })
 }
 
-// forming is the state of one call of Form.
 type forming struct {
 	FormOptions
 	dir    *Dir
 	config *tls.Config
 }
 
-// retryable marks an error after which persist tries again.
+// retryable marks an error after which forming.retry tries again.
 func retryable(err error) error { return refuse(api.CodeTemporary, "%v", err) }
 
 // retry repeats an attempt while the peer is not ready.
@@ -91,7 +91,7 @@ func (f forming) retry(ctx context.Context, attempt func() (Report, error)) (Rep
 	}
 }
 
-// checkPeerNotMember fails if a daemon responds at the peer's address. It only saves the wait: a member never runs Form.
+// checkPeerNotMember fails if a daemon responds at the peer's address. Such a peer would never run Form, so waiting is useless.
 func (f forming) checkPeerNotMember(ctx context.Context) error {
 	_, err := transport.DialJoin(ctx, f.Peer.String(), transport.Fingerprint{}) // no CA has this fingerprint
 	if !errors.Is(err, transport.ErrWrongCA) {
@@ -165,7 +165,7 @@ func (f forming) joinFounder(ctx context.Context) (Report, error) {
 	} else {
 		report, err := Join(ctx, JoinOptions{Dir: f.Dir, Host: f.Peer.String(), Token: string(token), Node: f.Node, Addr: f.Addr.String(),
 			Version: f.Version, User: f.User, Now: f.Now, Force: f.Force})
-		if api.ExitCode(err) != api.CodeNotConnected {
+		if api.ExitCode(err) != api.CodeNotConnected { // the founder's daemon is running
 			return report, err
 		}
 	}

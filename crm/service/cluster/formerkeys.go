@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// This file keeps old cluster keys until the secrets are re-encrypted. The secrets and the keys are in separate files,
-// which cannot change atomically. So a dropped key is saved first, and deleted after the re-encryption. It only decrypts
-// the secrets.
+// This file keeps old cluster keys until the resource secrets are re-encrypted. The secrets and the keys are in separate files,
+// which cannot change atomically. So a key that a rotation drops is first saved as a former key, which is used only to decrypt
+// the secrets, and is deleted after their re-encryption.
 
-// saveFormerKeys writes down the keys that the next trust lacks. The caller holds the lock.
+// saveFormerKeys saves the current keys that next no longer has. The caller holds d.mu.
 func (d *Dir) saveFormerKeys(next Trust) error {
 	former := slices.Clone(d.former)
 	for _, k := range d.trust.Keys {
@@ -27,7 +27,7 @@ func (d *Dir) saveFormerKeys(next Trust) error {
 	return nil
 }
 
-// VaultKeys returns all keys that the secrets may be sealed with, the present one first.
+// VaultKeys returns all keys that the secrets may be encrypted with, the current one first.
 func (d *Dir) VaultKeys() (keys [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 
 // This file derives mutual TLS authentication from the shared secret of [Form].
 
-// Bounds of the secret, in bytes. Whoever connects can test guesses offline, so a password will not do.
+// Limits of the secret's length, in bytes. Anybody who connects can test guesses offline, so a password would be too weak.
 const (
 	minFormSecret = 32
 	maxFormSecret = 1024
@@ -70,8 +70,8 @@ func (o FormOptions) tlsConfig() (*tls.Config, error) {
 		SessionTicketsDisabled: true,
 		InsecureSkipVerify:     true, // VerifyConnection pins the key
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			shown, ok := cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
-			if !ok || !shown.Equal(peer.Public()) {
+			presented, ok := cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+			if !ok || !presented.Equal(peer.Public()) {
 				return errOtherSecret
 			}
 			return nil

@@ -31,12 +31,12 @@ type Entrant struct {
 	Witness  bool   `json:"witness,omitempty"`
 }
 
-// Host is the running node, as the cluster's administration needs it; crm/node
-// implements it. Methods marked DC are called only while DC reports this node.
+// Host is the running node, as far as this package needs it. crm/node implements it. The methods marked (DC) are called only
+// while this node is the DC, the node that coordinates the cluster.
 type Host interface {
 	// DC returns the name of the current DC. self is true if this node is the DC and has a valid lease.
 	DC() (name string, self bool)
-	// Waiting returns an error that names the remedy while this machine of a pair has neither its peer nor proof that it is off.
+	// Waiting returns an error, with the remedy, while a node of a two-node cluster has lost its peer and has no proof that it is off.
 	Waiting() error
 	// Members lists all configured nodes by name, as this node knows them.
 	Members(ctx context.Context) ([]Member, error)
@@ -49,9 +49,8 @@ type Host interface {
 	// Stop requests the daemon's shutdown, and does not wait for it.
 	Stop(cause string)
 
-	// Admit (DC) puts the node into the CIB and into raft as a non-voter. A
-	// known name with another raft id replaces the old raft server. A third node that
-	// could not vote is refused with api.CodeTemporary.
+	// Admit (DC) adds a node to the CIB, and to Raft as a non-voter. A known name with another Raft ID replaces the old Raft
+	// server. A third node that could not vote is refused with api.CodeTemporary.
 	Admit(ctx context.Context, e Entrant) error
 	// Silence (DC) waits for proof that a node runs no resources, which may take minutes; an online node is drained. The
 	// node gets no resources until release is called. If there is no proof, the error names the remedy.

@@ -56,7 +56,7 @@ func (i Intent) difference(ctx context.Context, d *Dir) string {
 	return ""
 }
 
-// hasHost reports whether a host is in this node's cluster. One that does not answer is judged by its address.
+// hasHost reports whether host is in this node's cluster, by the CA that it presents. If it does not answer, its address decides.
 func (d *Dir) hasHost(ctx context.Context, host string) bool {
 	for _, ca := range d.Credentials().Authorities {
 		c, err := transport.DialJoin(ctx, host, transport.FingerprintOf(ca))
@@ -73,8 +73,8 @@ func (d *Dir) hasHost(ctx context.Context, host string) bool {
 
 // knowsHost reports whether host resolves to the address of a member, or of the peer that Form has invited.
 func (d *Dir) knowsHost(ctx context.Context, host string) bool {
-	awaited, _ := d.read(fileFormPeer, false) // without it, only members count
-	known := []string{string(awaited)}
+	invitedPeer, _ := d.read(fileFormPeer, false) // without it, only members count
+	known := []string{string(invitedPeer)}
 	for _, addrs := range d.Addresses() {
 		known = append(known, addrs...)
 	}

@@ -15,8 +15,8 @@ import (
 type certificates map[string]certificate
 
 type certificate struct {
-	Generation uint64 `json:"generation"` // of the trust when it was issued
-	CA         []byte `json:"ca"`         // fingerprint of who signed it
+	Generation uint64 `json:"generation"` // the generation of the [Trust] when the certificate was issued
+	CA         []byte `json:"ca"`         // the fingerprint of the CA that signed it
 }
 
 // merged returns the union of c and more, with the newer entry for each name, and without those that t rejects.
@@ -38,8 +38,9 @@ func (c certificates) merged(more certificates, t Trust) certificates {
 		}
 	}
 	maps.DeleteFunc(out, func(name string, m certificate) bool {
-		until, removed := t.Revoked[name]
-		return removed && m.Generation <= until || !trusted[string(m.CA)]
+		revokedAt, removed := t.Revoked[name]
+		revoked := removed && m.Generation <= revokedAt
+		return revoked || !trusted[string(m.CA)]
 	})
 	return out
 }

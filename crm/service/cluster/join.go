@@ -48,7 +48,8 @@ type joinRequest struct {
 	Now      time.Time `json:"now"`
 }
 
-// joinReply has all that a new node needs. If Redirect is set instead, the node must ask there; earlier releases need that.
+// joinReply has all that a new node needs. If Redirect is set instead, the node must repeat its request at that address. That
+// happens if the token's issuer runs an earlier release, which accepts no forwarded request.
 type joinReply struct {
 	Redirect    string          `json:"redirect,omitempty"` // "ip:port"
 	Cluster     string          `json:"cluster"`
@@ -65,11 +66,10 @@ const (
 	joinPath       = "/join"
 )
 
-// maxClockSkew is what a join tolerates. Leases do not mind, but rules, logs and
-// certificates' dates become confusing.
+// maxClockSkew is the clock difference that a join tolerates. More would be safe, but would confuse rules, logs and certificates.
 const maxClockSkew = 5 * time.Minute
 
-// textUnresolved leaves out the resolver's error, which describes the name server even if the name is only misspelt.
+// textUnresolved omits the resolver's error, which would point the user at the name server even if the name is only misspelt.
 const textUnresolved = "cannot resolve the host name %q: check the spelling, add the name to /etc/hosts, or use the node's IP address"
 
 // Join exchanges a token for this node's certificate and the cluster's keys, and writes the cluster directory. It starts
@@ -91,7 +91,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	if err := (Addresses{o.Node: own}).check(); err != nil {
 		return Report{}, err
 	}
-	d, err := makeDir(o.Dir) // before the token is spent
+	d, err := makeDir(o.Dir) // do this first, so that a failure does not use up the token
 	if err != nil {
 		return Report{}, err
 	}
@@ -185,7 +185,6 @@ func postJoin[Reply any](ctx context.Context, host, path string, ca transport.Fi
 	return reply, err
 }
 
-// withPort adds the default port to a host without one.
 func withPort(host string) string {
 	if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
 		return netip.AddrPortFrom(a, DefaultPort).String()
@@ -205,8 +204,8 @@ func JoinHost(addr string) string {
 	return a.Addr().String()
 }
 
-// OwnAddr guesses the address at which others reach this machine: the one it
-// would use towards the rest of the world, with DefaultPort. IPv4 comes first.
+// OwnAddr guesses the address at which others reach this machine: the source address of its default route, with DefaultPort.
+// IPv4 is preferred.
 func OwnAddr(ctx context.Context) (string, error) {
 	return ownAddr(func(host string) (string, error) { return localAddrFor(ctx, host) })
 }
@@ -214,7 +213,7 @@ func OwnAddr(ctx context.Context) (string, error) {
 func ownAddr(towards func(host string) (string, error)) (string, error) {
 	const unknown = "cannot determine this machine's address (%s): specify it with --bind"
 	why := "no default route"
-	// These are reserved for documentation: nobody is there, and nothing is sent.
+	// These addresses are reserved for documentation. They only select the default route, and nothing is sent to them.
 	for _, world := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} {
 		addr, err := towards(world)
 		if err != nil {

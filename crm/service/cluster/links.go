@@ -13,7 +13,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file lists, adds and removes the links of a running cluster.
+// This file lists, adds and removes the links of a running cluster. A link is the network path to one address of a node.
 
 // Network is this node's end of the links.
 type Network interface {
@@ -21,7 +21,7 @@ type Network interface {
 	Peer(node string) transport.Peer
 	Changed() <-chan struct{}
 	Forget(node string)
-	// Use listens on this node's new addresses and announces them, or says why it cannot.
+	// Use makes this node listen on new addresses, and announces them to the other nodes.
 	Use(addrs []string) error
 }
 
@@ -83,11 +83,15 @@ func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error)
 		theirs, err := askPeer(ctx, s, m.Name, linksRoute, struct{}{})
 		mu.Lock()
 		defer mu.Unlock()
-		if list.Links = append(list.Links, theirs...); err != nil {
+		list.Links = append(list.Links, theirs...)
+		if err != nil {
 			list.Silent = append(list.Silent, m.Name)
 		}
 	})
-	list.Links = slices.DeleteFunc(list.Links, func(l LinkStatus) bool { _, member := find(members, l.To); return !member })
+	list.Links = slices.DeleteFunc(list.Links, func(l LinkStatus) bool {
+		_, member := find(members, l.To)
+		return !member
+	})
 	slices.SortStableFunc(list.Links, func(a, b LinkStatus) int { return strings.Compare(a.To+" "+a.From, b.To+" "+b.From) })
 	slices.Sort(list.Silent)
 	return list, nil
@@ -97,7 +101,7 @@ func (s *Server) links(ctx context.Context, _ struct{}) (list LinkList, _ error)
 func (list LinkList) after(r LinkRequest) (Addresses, error) {
 	all := Addresses{}
 	for _, l := range list.Links {
-		if l.From == l.To {
+		if l.From == l.To { // a node's links to itself list its own addresses
 			all[l.To] = append(all[l.To], l.Addr)
 		}
 	}
@@ -123,9 +127,10 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 			return nil, refuse(api.CodeUnsafe, "refused: node %s would have no working link; add another link first", node)
 		}
 		for _, from := range slices.Sorted(maps.Keys(all)) {
-			if !slices.ContainsFunc(list.Links, func(l LinkStatus) bool {
+			remainsUp := func(l LinkStatus) bool {
 				return l.From == from && l.To == node && l.State == string(transport.LinkUp) && slices.Contains(all[node], l.Addr)
-			}) {
+			}
+			if !slices.ContainsFunc(list.Links, remainsUp) {
 				return nil, refuse(api.CodeUnsafe, "refused: node %s would have no working link to node %s; add or repair another link first", from, node)
 			}
 		}
@@ -133,7 +138,7 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 	return all, all.check()
 }
 
-// changeLinks checks a request against what all nodes see, and has each node that it names change its own addresses.
+// changeLinks checks a request against the link states of all nodes. Then it has each affected node change its own addresses.
 func (s *Server) changeLinks(ctx context.Context, r LinkRequest) (report Report, _ error) {
 	self := s.o.Dir.Identity().Node
 	if own := r.Addrs[""]; own != nil {

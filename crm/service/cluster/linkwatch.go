@@ -13,7 +13,8 @@ import (
 	"systole/crm/problem"
 )
 
-// This file reports broken links and copies of members, and writes down the addresses that the other nodes announce.
+// This file watches the links: the network paths from this node to each address of another node. It reports broken links, and
+// machines that are clones of a member. It also saves the addresses that the other nodes announce.
 
 // LinkChange describes links that have failed (Broken) or recovered. Nodes are the peers at their far ends.
 type LinkChange struct {
@@ -34,7 +35,7 @@ var faultTexts = map[transport.LinkState]string{
 	transport.LinkSmallOnly: "loses large packets",
 }
 
-// works reports whether anything passes a link.
+// works reports whether a link carries any traffic, even if only TCP or only UDP.
 func works(l transport.Link) bool {
 	return l.State != transport.LinkDown && l.State != transport.LinkUnknown
 }
@@ -66,7 +67,7 @@ func (s *Server) WatchLinks(ctx context.Context, report func(LinkChange)) {
 		}
 		s.broken.Store(new(maps.Clone(broken)))
 		s.saveAddresses(ctx)
-		if maps.Equal(before, now) {
+		if maps.Equal(before, now) { // the states are stable, so sleep until something changes
 			select {
 			case <-s.o.Network.Changed():
 			case <-time.After(maxReconcileInterval):
@@ -80,25 +81,25 @@ func (s *Server) WatchLinks(ctx context.Context, report func(LinkChange)) {
 // diffLinks updates broken with the states that are the same in two samples, before and now. It returns at most two
 // changes: one for all newly broken links, and one for all recovered links.
 func diffLinks(self string, broken, before, now map[linkKey]transport.LinkState) (all []LinkChange) {
-	bad, good := LinkChange{Broken: true}, LinkChange{}
+	failed, recovered := LinkChange{Broken: true}, LinkChange{}
 	add := func(n *LinkChange, k linkKey, what string) {
 		n.Text = strings.TrimSpace(fmt.Sprintf("%s The link from %s to %s at %s %s.", n.Text, self, k.node, k.addr, what))
 		n.Nodes = slices.Compact(append(n.Nodes, k.node))
 	}
 	for _, k := range sortedLinks(now) {
 		switch state := now[k]; {
-		case state != before[k] || state == transport.LinkUnknown:
+		case state != before[k] || state == transport.LinkUnknown: // not stable yet
 		case state != transport.LinkUp:
 			if broken[k] == "" {
-				add(&bad, k, faultTexts[state])
+				add(&failed, k, faultTexts[state])
 			}
 			broken[k] = state
 		case broken[k] != "":
-			add(&good, k, "works again")
+			add(&recovered, k, "works again")
 			delete(broken, k)
 		}
 	}
-	return slices.DeleteFunc([]LinkChange{bad, good}, func(n LinkChange) bool { return n.Text == "" })
+	return slices.DeleteFunc([]LinkChange{failed, recovered}, func(n LinkChange) bool { return n.Text == "" })
 }
 
 func sortedLinks(states map[linkKey]transport.LinkState) []linkKey {
@@ -114,7 +115,8 @@ func (s *Server) saveAddresses(ctx context.Context) {
 		_, member := find(members, node)
 		_, revoked := s.o.Dir.Trust().Revoked[node]
 		peer := s.o.Network.Peer(node)
-		if !member && revoked && err == nil && dc != "" && !slices.ContainsFunc(peer.Links, func(l transport.Link) bool { return l.State == transport.LinkUp }) {
+		wasRemoved := !member && revoked && err == nil && dc != "" // without a DC, the member list may be stale
+		if wasRemoved && !slices.ContainsFunc(peer.Links, func(l transport.Link) bool { return l.State == transport.LinkUp }) {
 			s.o.Network.Forget(node)
 			continue
 		}
@@ -129,17 +131,17 @@ func (s *Server) saveAddresses(ctx context.Context) {
 
 // LinkProblems returns one problem for all broken links from this node; none if they all work.
 func (s *Server) LinkProblems() []problem.Problem {
-	w, nodes := s.brokenLinks()
-	if w == nil {
+	warnings, nodes := s.brokenLinks()
+	if warnings == nil {
 		return nil
 	}
 	self := s.o.Dir.Identity().Node
 	return []problem.Problem{{Kind: problem.Link, SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: "A cluster link on node " + self + " is broken", Cause: strings.Join(w, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
+		Summary: "A cluster link on node " + self + " is broken", Cause: strings.Join(warnings, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
 }
 
 // brokenLinks returns a sentence for each broken link, and the nodes at their far ends.
-func (s *Server) brokenLinks() (w, nodes []string) {
+func (s *Server) brokenLinks() (warnings, nodes []string) {
 	broken := s.broken.Load()
 	if broken == nil || len(*broken) == 0 {
 		return nil, nil
@@ -147,12 +149,12 @@ func (s *Server) brokenLinks() (w, nodes []string) {
 	self, now := s.o.Dir.Identity().Node, s.linkStates()
 	for _, k := range sortedLinks(*broken) {
 		if text := faultTexts[now[k]]; text != "" {
-			w = append(w, fmt.Sprintf("The link from %s to %s at %s %s: check that the firewalls on %[1]s and %[2]s admit that port for TCP and UDP, "+
+			warnings = append(warnings, fmt.Sprintf("The link from %s to %s at %s %s: check that the firewalls on %[1]s and %[2]s admit that port for TCP and UDP, "+
 				"then the cable, switch and MTU. \"crm cluster link list\" shows all links.", self, k.node, k.addr, text))
 			nodes = append(nodes, k.node)
 		}
 	}
-	return w, slices.Compact(nodes)
+	return warnings, slices.Compact(nodes)
 }
 
 func (s *Server) linkWarnings() []string {
@@ -160,15 +162,15 @@ func (s *Server) linkWarnings() []string {
 		return nil
 	}
 	self := s.o.Dir.Identity().Node
-	w, _ := s.brokenLinks()
+	warnings, _ := s.brokenLinks()
 	for _, node := range s.o.Network.Peers() {
 		p := s.o.Network.Peer(node)
 		if p.Copy != "" {
-			w = append(w, fmt.Sprintf("Two machines have the name %s: the cluster member at %s, and a copy of it at %s. The cluster ignores the copy. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
+			warnings = append(warnings, fmt.Sprintf("Two machines have the name %s: the cluster member at %s, and a copy of it at %s. The cluster ignores the copy. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
 		}
 		if p.Disowns {
-			w = append(w, fmt.Sprintf("Node %s is ignoring this machine, because another machine already uses the same node name (%s). Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
+			warnings = append(warnings, fmt.Sprintf("Node %s is ignoring this machine, because another machine already uses the same node name (%s). Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
 		}
 	}
-	return w
+	return warnings
 }

@@ -21,25 +21,24 @@ type enterReply struct {
 	DC       string `json:"dc,omitempty"`
 }
 
-// enterInterval is the pause between rounds of asking; a cluster that is being
-// started has no DC for a second or two.
+// enterInterval is the pause between two attempts of [Server.Enter]. A cluster that is starting has no DC for a second or two.
 const enterInterval = time.Second
 
-// Enter asks the DC to admit this node, and retries until it is admitted or ctx ends. Call it at startup if Raft's
-// configuration lacks this node or its address. A permanent refusal is returned as an *[api.Error], or wraps
-// transport.ErrRevoked.
+// Enter asks the DC to admit this node, and retries until it is admitted or ctx ends. Call it at startup if Raft's configuration
+// lacks this node or its address. A permanent refusal is returned as an *[api.Error], or wraps transport.ErrRevoked.
 func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	defer s.waiting.Store(nil)
-	hint := ""
+	presumedDC := ""
 	lastLogged := ""
 	for {
-		var last error
+		var lastErr error
 		if _, self := s.o.Host.DC(); self { // the DC must record its own new address, or joining machines cannot find it
-			if last = s.o.Host.Admit(ctx, e); last == nil {
+			lastErr = s.o.Host.Admit(ctx, e)
+			if lastErr == nil {
 				return nil
 			}
 		}
-		for _, node := range s.peersToAsk(hint) {
+		for _, node := range s.peersToAsk(presumedDC) {
 			r, err := askPeer(ctx, s, node, enterRoute, e)
 			if refusal, ok := errors.AsType[*api.Error](err); ok && isPermanent(refusal) {
 				return refusal
@@ -51,16 +50,16 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 				return nil
 			}
 			s.noteWaiting(err)
-			if r.DC != "" && r.DC != hint {
-				hint = r.DC
-				last = nil
-				break // ask it at once
+			if r.DC != "" && r.DC != presumedDC {
+				presumedDC = r.DC
+				lastErr = nil
+				break // the next round begins with the DC that this node has named
 			}
-			last = errors.Join(last, err)
+			lastErr = errors.Join(lastErr, err)
 		}
-		if last != nil && last.Error() != lastLogged {
-			lastLogged = last.Error()
-			s.o.Log.Warn("waiting to be admitted to the cluster", "err", last)
+		if lastErr != nil && lastErr.Error() != lastLogged {
+			lastLogged = lastErr.Error()
+			s.o.Log.Warn("waiting to be admitted to the cluster", "err", lastErr)
 		}
 		if !wake.Sleep(ctx, enterInterval) {
 			return context.Cause(ctx)
@@ -104,15 +103,17 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if err != nil {
 		return enterReply{}, err
 	}
-	// A node whose store was lost comes with a new raft id from its old address.
-	// The same name from elsewhere while it is alive is a second machine.
-	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
+	// A node that has lost its store returns with a new Raft ID, but from its old address. If the address differs too, and the
+	// member is still online, this is a second machine with the same name.
+	m, found := find(members, e.Name)
+	isLiveMember := found && m.Online && m.RaftID != ""
+	if isLiveMember && m.RaftID != e.RaftID && m.Addr != e.Addr {
 		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, so this machine (%s) cannot use the same name; delete this machine's cluster directory, then join the cluster under another name", e.Name, m.Addr, e.Addr)
 	}
 	if s.activeElsewhere(e.Name, e.Addr) {
 		return enterReply{}, refuse(api.CodeTemporary, "node %s is still responding at an address other than %s; check whether this machine is a clone of that node", e.Name, e.Addr)
 	}
-	if _, leaves := s.removing.Load(e.Name); leaves {
+	if _, beingRemoved := s.removing.Load(e.Name); beingRemoved {
 		return enterReply{}, errChanging
 	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
@@ -122,7 +123,7 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	return enterReply{Admitted: true}, nil
 }
 
-// leave drains this node, has the DC take it out and ends the daemon.
+// leave implements "crm cluster leave": it drains this node, has the DC remove it, deletes its keys and ends the daemon.
 func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	self := s.o.Dir.Identity()
 	members, err := s.o.Host.Members(ctx)
@@ -135,13 +136,13 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	if err := s.o.SyncSecrets(ctx); err != nil {
 		return Report{}, refuse(api.CodeTemporary, "node %s cannot leave, because it may have the only copy of a secret: %v", self.Node, err)
 	}
-	stay, err := s.o.Host.Drain(ctx)
+	cancelDrain, err := s.o.Host.Drain(ctx)
 	if err != nil {
 		return Report{}, err
 	}
 	defer func() {
 		if err != nil {
-			stay()
+			cancelDrain()
 		}
 	}()
 	if _, isDC := s.o.Host.DC(); isDC {
@@ -169,7 +170,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 // Departed reports whether this node has left its cluster, or has learned that it was removed.
 func (s *Server) Departed() bool { return s.left.Load() || s.removed.Load() || s.disowned.Load() }
 
-// The wait for a DC that takes this node out: some 15 s, for after a hand-over there is none at first.
+// askToDepart retries for about 15 s, because there is no DC for a while after this node has handed that role over.
 const (
 	departAttempts = 75
 	departInterval = 200 * time.Millisecond
@@ -191,7 +192,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			if err == nil || errors.Is(err, transport.ErrRevoked) {
 				return nil
 			}
-			if api.ExitCode(err) == api.CodeUnsafe { // the others would be no majority
+			if api.ExitCode(err) == api.CodeUnsafe { // refused, because the remaining nodes would not have a majority
 				return err
 			}
 			errs = errors.Join(errs, err)
@@ -230,7 +231,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		if m.Online { // it may have the only copy of a secret; if it does not answer, it is removed anyway
 			_ = s.o.SyncSecrets(ctx)
 		}
-		release, err := s.o.Host.Silence(ctx, r.Node)
+		release, err := s.o.Host.Silence(ctx, r.Node) // the node gets no resources until release is called
 		if err != nil {
 			return Report{}, err
 		}
@@ -265,13 +266,13 @@ func (s *Server) removeMember(ctx context.Context, node string) (Report, error) 
 	if err := s.auditRequest(ctx, "remove", "node %s", node); err != nil {
 		return Report{}, err
 	}
-	late, err := s.pushTrust(ctx, s.o.Dir.Trust().revoking(node), node)
+	unreachable, err := s.pushTrust(ctx, s.o.Dir.Trust().revoking(node), node)
 	if err != nil {
 		return Report{}, err
 	}
 	s.o.Log.Info("node removed", "node", node)
 	done := []string{"Node " + node + " was removed from the cluster, and its certificate was revoked."}
-	for _, l := range late {
+	for _, l := range unreachable {
 		done = append(done, "Node "+l.node+" is not responding. If it is still a member, it will be informed of the removal when it comes back online.")
 	}
 	return Report{Done: done}, nil

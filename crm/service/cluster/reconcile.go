@@ -82,7 +82,9 @@ func (s *Server) renew(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot renew the certificate: %w", err)
 	}
-	if cert, err := x509.ParseCertificate(der); err == nil && now.Before(cert.NotBefore) && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil {
+	cert, err := x509.ParseCertificate(der)
+	notValidYet := err == nil && now.Before(cert.NotBefore)
+	if notValidYet && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil { // keep the old one while its CA is still current
 		return errors.New("cannot renew the certificate: the new certificate is not valid yet, so either this node's clock or the signing node's clock is wrong")
 	}
 	return s.install(der, key)
@@ -104,7 +106,7 @@ type renewReply struct {
 	Certificate []byte `json:"certificate"`
 }
 
-// askForCertificate tries the DC, then everybody: any node with the CA key can sign.
+// askForCertificate asks the DC and then the other nodes to sign a certificate request. Any node with the CA key can sign.
 func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, error) {
 	dc, _ := s.o.Host.DC()
 	var errs []error
@@ -118,7 +120,7 @@ func (s *Server) askForCertificate(ctx context.Context, csr []byte) ([]byte, err
 	return nil, errors.Join(errs...)
 }
 
-// renewFor signs a new certificate for the requesting node. Any certificate of this cluster, even an expired one, entitles it.
+// renewFor signs a new certificate for the requesting node. A certificate of this cluster, even an expired one, is enough proof.
 func (s *Server) renewFor(ctx context.Context, r renewRequest) (renewReply, error) {
 	_, ca := s.o.Dir.issuer()
 	if ca == nil {
@@ -159,7 +161,6 @@ func (s *Server) fetchCAKey(ctx context.Context) error {
 	return nil
 }
 
-// giveCAKey hands the CA key to a voter.
 func (s *Server) giveCAKey(ctx context.Context, _ struct{}) (caKeyReply, error) {
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {

@@ -33,7 +33,7 @@ type RecoverOptions struct {
 // probeTimeout is how long a supposedly lost node gets to respond.
 const probeTimeout = 5 * time.Second
 
-// datagramTimeout covers one round of probes, after a connection was refused at once.
+// datagramTimeout is how long to wait for a UDP answer after the TCP connection has failed. It covers one round of probes.
 const datagramTimeout = time.Second
 
 // Recover makes this node the only voter after the majority was permanently lost. The daemon must be stopped. Recover
@@ -52,7 +52,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	if !ok {
 		return Report{}, refuse(api.CodeNoSuch, "the cluster data on node %s does not list the node itself as a member: run the recovery on another node", d.Identity().Node)
 	}
-	if len(others) == 1 { // a recovery may have been cut short after the store was rebuilt: then the directory still knows them
+	if len(others) == 1 { // an interrupted recovery may have rebuilt the store already; the directory still lists the other nodes
 		others = d.Members()
 	}
 	others = slices.DeleteFunc(slices.Clone(others), func(m Member) bool { return m.Name == self.Name })
@@ -117,7 +117,7 @@ func checkLostList(others []Member, lost []string) error {
 	return nil
 }
 
-// checkNoneResponds tries all links with streams and with datagrams, because a firewall may block only one of the two.
+// checkNoneResponds fails if any of the members answers. It tries TCP and UDP on all links, because a firewall may block only one.
 func checkNoneResponds(ctx context.Context, d *Dir, bind string, members []Member) error {
 	links := expandLinks(members, d.Addresses())
 	mesh, err := probeLinks(d, bind, links)
@@ -140,7 +140,7 @@ func checkNoneResponds(ctx context.Context, d *Dir, bind string, members []Membe
 	return nil
 }
 
-// probeLinks sends the probes of a daemon, from the daemon's port, until the mesh is closed.
+// probeLinks sends the same UDP probes as a daemon would, from the daemon's port, until the returned mesh is closed.
 func probeLinks(d *Dir, bind string, links []Member) (*transport.Mesh, error) {
 	wire, err := transport.Open(transport.Options{Bind: bind, Credentials: d.Credentials(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -27,26 +27,26 @@ func seal(plain, passphrase Secret) ([]byte, error) {
 	if len(passphrase) < minPassphrase {
 		return nil, fmt.Errorf("the passphrase has %d characters; use at least %d", len(passphrase), minPassphrase)
 	}
-	head := append([]byte(sealMagic), random(sealSalt)...)
+	header := append([]byte(sealMagic), random(sealSalt)...)
 	nonce := random(chacha20poly1305.NonceSizeX)
-	return sealer(passphrase, head).Seal(append(head, nonce...), nonce, plain, head), nil
+	return sealer(passphrase, header).Seal(append(header, nonce...), nonce, plain, header), nil
 }
 
 func unseal(sealed []byte, passphrase Secret) (Secret, error) {
-	head := len(sealMagic) + sealSalt
-	if len(sealed) < head+chacha20poly1305.NonceSizeX || string(sealed[:len(sealMagic)]) != sealMagic {
+	headerLen := len(sealMagic) + sealSalt
+	if len(sealed) < headerLen+chacha20poly1305.NonceSizeX || string(sealed[:len(sealMagic)]) != sealMagic {
 		return nil, errors.New("the file is damaged, or was written by a later release")
 	}
-	rest := sealed[head:]
-	plain, err := sealer(passphrase, sealed[:head]).Open(nil, rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:], sealed[:head])
+	rest := sealed[headerLen:]
+	plain, err := sealer(passphrase, sealed[:headerLen]).Open(nil, rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:], sealed[:headerLen])
 	if err != nil {
 		return nil, errPassphrase
 	}
 	return plain, nil
 }
 
-func sealer(passphrase Secret, head []byte) cipher.AEAD {
-	key := argon2.IDKey(passphrase, head[len(sealMagic):], argonPasses, argonKiB, argonLanes, chacha20poly1305.KeySize)
+func sealer(passphrase Secret, header []byte) cipher.AEAD {
+	key := argon2.IDKey(passphrase, header[len(sealMagic):], argonPasses, argonKiB, argonLanes, chacha20poly1305.KeySize)
 	a, err := chacha20poly1305.NewX(key)
 	if err != nil {
 		panic("cluster: chacha20poly1305 refuses its own key size: " + err.Error())

@@ -9,8 +9,7 @@ import (
 	"log/slog"
 )
 
-// Secret is key material. Whatever prints it prints "(secret)"; only the JSON of
-// the files and messages meant for it holds the bytes, as base64.
+// Secret is key material. It prints and logs as "(secret)". Only its JSON form contains the bytes, as base64.
 type Secret []byte
 
 // Format implements fmt.Formatter for every verb.

@@ -21,17 +21,15 @@ import (
 type ServerOptions struct {
 	Dir  *Dir
 	Host Host
-	// Network has the links; nil only in tests that do not ask for them.
+	// Network gives access to the links to other nodes. It is nil only in tests that do not use links.
 	Network Network
-	// Reload is called with new credentials, in order: give them to the fabric
-	// (Secure.Reload) and the keys to membership (SetKeys).
+	// Reload passes new certificates and keys to the transport and to the gossip protocol. Calls never overlap.
 	Reload func(transport.Credentials) error
-	// Peers is an HTTP client whose URL host is a node name, over ProtoRPC
-	// (transport.RoundTripper); it must find the nodes of Dir.Members too.
+	// Peers is an HTTP client whose URL host is a node name. It must also be able to reach the nodes in Dir.Members.
 	Peers *http.Client
 	// Secrets exports the secrets for a backup, and returns their number. It may be nil.
 	Secrets func() (plain Secret, count int, err error)
-	// SyncSecrets exchanges secrets with all other nodes, and fails if none has taken this node's; may be nil.
+	// SyncSecrets exchanges secrets with all other nodes, and fails if no node has accepted this node's secrets. It may be nil.
 	SyncSecrets func(context.Context) error
 	// Events are the history for a backup; may be nil.
 	Events func(context.Context, api.EventQuery) ([]api.HistoryEvent, error)
@@ -51,8 +49,8 @@ type Server struct {
 	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported
 	waiting   atomic.Pointer[string]                          // why this node is not admitted yet; see waiting.go
 	oldCA     atomic.Pointer[time.Time]                       // when a node with a newer CA last refused this one
-	removing  sync.Map                                        // the node that is being taken out, and must not enter before it is revoked
-	reloading sync.Mutex                                      // keeps Reload calls in the order of what they hand over
+	removing  sync.Map                                        // the node that is being removed, which must not be admitted
+	reloading sync.Mutex                                      // serializes Reload, so that older credentials never replace newer ones
 }
 
 // NewServer makes a Server; mount its handlers and call Run.
@@ -66,7 +64,7 @@ func NewServer(o ServerOptions) *Server {
 	return &Server{o: o}
 }
 
-// JoinHandler answers on ProtoJoin; peers there have no certificate.
+// JoinHandler serves the requests of joining machines (transport.ProtoJoin), which have no certificate yet.
 func (s *Server) JoinHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+joinPath, api.Endpoint(maxJoinRequest, s.handleJoin))
@@ -74,7 +72,7 @@ func (s *Server) JoinHandler() http.Handler {
 	return mux
 }
 
-// maxPeerBody bounds what nodes send each other here: a trust of many CAs and removals.
+// maxPeerBody bounds the requests and replies below. It is enough for a [Trust] with many CAs and revocations.
 const maxPeerBody = 1 << 20
 
 // The requests between nodes. A node needs the first group before it is a member; giveCAKey and admit check the sender
@@ -168,20 +166,19 @@ func (s *Server) awaitDC(ctx context.Context) (name string, self bool) {
 	}
 }
 
-// onDC calls here if this node is the DC, and otherwise forwards the request to the DC, but never a second time.
-func onDC[In, Out any](ctx context.Context, s *Server, route rpc.Route[In, Out], in In, here func(context.Context, In) (Out, error)) (Out, error) {
+// onDC calls handle if this node is the DC, and otherwise forwards the request to the DC. A request is forwarded only once.
+func onDC[In, Out any](ctx context.Context, s *Server, route rpc.Route[In, Out], in In, handle func(context.Context, In) (Out, error)) (Out, error) {
 	var out Out
 	dc, self := s.awaitDC(ctx)
 	switch {
 	case self:
-		return here(ctx, in)
-	case dc == "" || dc == s.o.Dir.Identity().Node || rpc.Sender(ctx) != "": // if it was passed on already, the DC has changed meanwhile
+		return handle(ctx, in)
+	case dc == "" || dc == s.o.Dir.Identity().Node || rpc.Sender(ctx) != "": // a sender means that the request was forwarded already
 		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if this persists, see \"crm cluster status\""))
 	}
 	return askPeer(ctx, s, dc, route, in)
 }
 
-// reload passes the current credentials to ServerOptions.Reload.
 func (s *Server) reload() error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()

@@ -46,7 +46,7 @@ func (d *Dir) Credentials() transport.Credentials {
 		panic("cluster: trust was checked when it was read: " + err.Error())
 	}
 	c := transport.Credentials{Certificate: d.cert, Authorities: cas, Revoked: d.trust.Revoked}
-	// The issuing CA goes along, so that one who joins can compare its fingerprint.
+	// Append the issuing CA to the chain, so that a joining machine can compare it with the fingerprint in its token.
 	c.Certificate.Certificate = [][]byte{d.cert.Leaf.Raw}
 	for _, ca := range cas {
 		if d.cert.Leaf.CheckSignatureFrom(ca) == nil {
@@ -97,8 +97,7 @@ func (d *Dir) FirstEvents() (events []api.HistoryEvent, err error) {
 	return events, err
 }
 
-// Bootstrapped is called once the first CIB is committed: from now on this is a
-// node like any other.
+// Bootstrapped is called once the first CIB is committed. It clears Identity.Bootstrap, and deletes the first CIB and events.
 func (d *Dir) Bootstrapped() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -121,7 +120,7 @@ func (d *Dir) Members() []Member {
 	return slices.Clone(d.members)
 }
 
-// setMembers remembers who belongs to the cluster; what has not changed is not written.
+// setMembers saves the list of members, without their online state. It writes the file only if the list has changed.
 func (d *Dir) setMembers(all []Member) error {
 	all = slices.Clone(all)
 	for i := range all {
@@ -159,7 +158,6 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	return true, nil
 }
 
-// setCertificate replaces this node's certificate and key.
 func (d *Dir) setCertificate(der []byte, key *ecdsa.PrivateKey) error {
 	cert, err := nodeCertificate(der, key)
 	if err != nil {
@@ -205,7 +203,6 @@ func (d *Dir) caKey() (Secret, error) {
 	return encodeKey(ca.key)
 }
 
-// issueToken makes and remembers a token.
 func (d *Dir) issueToken(now time.Time, life time.Duration) (text string, expires time.Time, err error) {
 	cert, _ := d.issuer()
 	d.mu.Lock()

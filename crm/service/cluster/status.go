@@ -15,8 +15,7 @@ import (
 	"systole/crm/quorum"
 )
 
-// keyLife is the age at which the status asks for a new cluster key. Gossip's cipher sets the limit
-// (crm/consensus/membership).
+// keyLife is the age at which the status asks for a new cluster key, because the gossip protocol's cipher limits a key's use.
 const keyLife = 180 * 24 * time.Hour
 
 // token makes a join token here, or on the DC if this node cannot sign.
@@ -96,7 +95,7 @@ func (s *Server) knownMembers(ctx context.Context) ([]Member, error) {
 	return nil, err
 }
 
-// helloTimeout is how long a node may take to show that it lives.
+// helloTimeout is how long a node may take to answer a liveness probe.
 const helloTimeout = time.Second
 
 // probeMembers sets each member's Online by contacting it, because the CIB is stale without a DC. It returns true if a node
@@ -121,7 +120,7 @@ func (s *Server) probeMembers(ctx context.Context, members []Member) (refused bo
 	return refused
 }
 
-// answersOnlyByUDP reports whether a node answers the probes of a link that carries no streams.
+// answersOnlyByUDP reports whether a node answers the UDP probes of a link on which TCP does not work.
 func (s *Server) answersOnlyByUDP(node string) bool {
 	onlyUDP := func(l transport.Link) bool {
 		return l.State == transport.LinkNoTCP || l.State == transport.LinkSmallOnly
@@ -142,14 +141,16 @@ func (s *Server) Warnings(ctx context.Context) []string {
 func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
-	joined := 0 // with exactly two, crm/node gives the advice for a pair instead
+	joined := 0 // the nodes that could vote; with exactly two, crm/node gives the advice for a pair instead
 	for _, m := range st.Members {
 		if m.RaftID != "" && !m.Auxiliary {
 			joined++
 		}
 	}
 	if st.DC == "" {
-		if lost := absentVoters(st); joined != 2 && len(lost) > 0 && st.Voters-len(lost) < st.Majority {
+		lost := absentVoters(st)
+		quorumLost := len(lost) > 0 && st.Voters-len(lost) < st.Majority
+		if quorumLost && joined != 2 {
 			add("Quorum is lost: the cluster has %d voters, and there is no answer from %s. Bring the missing nodes back. If, and only if, they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
 				st.Voters, strings.Join(lost, ", "), strings.Join(lost, " --lost "))
 		} else {

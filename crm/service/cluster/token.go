@@ -30,7 +30,6 @@ const (
 	tokenFixed  = tokenID + tokenSecret + sha256.Size
 )
 
-// token is a parsed join token.
 type token struct {
 	id     [tokenID]byte
 	secret Secret
@@ -49,16 +48,16 @@ func (t token) text() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-// errToken does not repeat what was read: it may be nearly right.
+// errToken does not quote the text that was read, because that may be almost a valid token.
 var errToken = errors.New("the join token is incomplete: copy the whole token that \"crm cluster token\" printed; it begins with systole1-")
 
 func parseToken(text string) (token, error) {
 	coded, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
-	if !ok || strings.ContainsAny(coded, "\r\n") { // base64 would pass over them
+	if !ok || strings.ContainsAny(coded, "\r\n") { // the base64 decoder would silently skip line breaks
 		return token{}, errToken
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(coded)
-	if err != nil || len(b) < tokenFixed+1+4 {
+	if err != nil || len(b) < tokenFixed+1+4 { // at least 1 byte of issuer, and 4 of checksum
 		return token{}, errToken
 	}
 	b, sum := b[:len(b)-4], b[len(b)-4:]
@@ -75,11 +74,9 @@ func parseToken(text string) (token, error) {
 	return t, nil
 }
 
-// maxTokenLine bounds what ReadToken reads.
 const maxTokenLine = 1024
 
-// ReadToken reads a token from the first line of r: standard input or a token
-// file. The terminal's prompt is the caller's.
+// ReadToken reads a token from the first line of r, which is standard input or a token file. It prints no prompt.
 func ReadToken(r io.Reader) (string, error) {
 	line, err := bufio.NewReader(io.LimitReader(r, maxTokenLine)).ReadString('\n')
 	if errors.Is(err, io.EOF) && line == "" {
@@ -112,7 +109,7 @@ func (t token) record(expires time.Time) tokenRecord {
 	return tokenRecord{ID: hex.EncodeToString(t.id[:]), Hash: hex.EncodeToString(sum[:]), Expires: expires}
 }
 
-// forgetExpired drops tokens a day after their end, so that till then "expired" and "used" can be distinguished.
+// forgetExpired drops tokens a day after they expire. Until then, the error can say that a token has expired or was used.
 func forgetExpired(all []tokenRecord, now time.Time) []tokenRecord {
 	return slices.DeleteFunc(slices.Clone(all), func(i tokenRecord) bool { return now.After(i.Expires.Add(24 * time.Hour)) })
 }

@@ -28,10 +28,9 @@ type Trust struct {
 	Revoked map[string]uint64 `json:"revoked,omitempty"`
 }
 
-// maxKeys bounds the keys held at once: one rotation interrupted by another.
+// maxKeys bounds the keys held at once. A rotation needs two, and three if it follows an interrupted rotation.
 const maxKeys = 3
 
-// parseTrust reads and checks a document.
 func parseTrust(b []byte) (Trust, error) {
 	var t Trust
 	if err := json.Unmarshal(b, &t); err != nil {
@@ -69,15 +68,14 @@ func (t Trust) certificates() ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// digest returns a hash of the document. It reveals nothing of the keys, but is kept out of logs anyway.
+// digest returns a hash of the Trust. It reveals nothing of the keys, but is kept out of logs anyway.
 func (t Trust) digest() Secret {
 	sum := sha256.Sum256(t.encode())
 	return sum[:]
 }
 
-// order compares with another document of the cluster: positive if this one is
-// newer. Two DCs may make the same generation when one lost its lease half-way;
-// the digest then decides, the same everywhere.
+// order compares t with another Trust, and is positive if t is newer. Two DCs may create the same generation, if the first lost
+// its role halfway. The digest then breaks the tie, in the same way on every node.
 func (t Trust) order(generation uint64, digest Secret) int {
 	return cmp.Or(cmp.Compare(t.Generation, generation), bytes.Compare(t.digest(), digest))
 }
@@ -117,7 +115,7 @@ func (t Trust) forSoleSurvivor(others []string, now time.Time) Trust {
 
 // A key rotation has the three steps below, so that nodes that are one step apart can still decrypt each other's messages.
 
-// installing adds a key, and with ca another CA, that nobody uses yet.
+// installing is step 1: it appends a new key, and a new CA unless ca is nil. Nodes accept them, but do not use them yet.
 func (t Trust) installing(key Secret, ca []byte) Trust {
 	n := t.next()
 	n.Keys = append(n.Keys[:min(len(n.Keys), maxKeys-1)], key)
@@ -127,7 +125,7 @@ func (t Trust) installing(key Secret, ca []byte) Trust {
 	return n
 }
 
-// using puts the last key, and with ca the last CA, first.
+// using is step 2: it moves the new key, and the new CA if ca is true, to the front, so that nodes use them.
 func (t Trust) using(ca bool, now time.Time) Trust {
 	n := t.next()
 	n.Keys = rotated(n.Keys)
@@ -138,7 +136,7 @@ func (t Trust) using(ca bool, now time.Time) Trust {
 	return n
 }
 
-// removing keeps the first key and the first CA.
+// removing is step 3: it drops all keys and CAs except the first.
 func (t Trust) removing() Trust {
 	n := t.next()
 	n.Keys = n.Keys[:1]

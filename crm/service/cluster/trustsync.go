@@ -27,7 +27,7 @@ type lateNode struct {
 	err  error
 }
 
-// pushTrust applies t here, and sends it to all other members but except. It returns those that failed; they pull t later.
+// pushTrust applies t here, and sends it to all other members except the named one. It returns the nodes that it did not reach.
 func (s *Server) pushTrust(ctx context.Context, t Trust, except string) ([]lateNode, error) {
 	if err := s.applyTrust(ctx, t); err != nil {
 		return nil, err
@@ -80,7 +80,6 @@ func (s *Server) applyTrust(ctx context.Context, t Trust) error {
 	return errors.Join(s.reload(), s.refreshCredentials(ctx))
 }
 
-// handleTrustPush applies the trust that the DC has sent.
 func (s *Server) handleTrustPush(ctx context.Context, raw json.RawMessage) (struct{}, error) {
 	t, err := parseTrust(raw)
 	if err != nil {
@@ -115,7 +114,7 @@ func (s *Server) pullTrust(ctx context.Context) error {
 	var mu sync.Mutex
 	newest := s.o.Dir.Trust()
 	question := trustRequest{newest.Generation, newest.digest()}
-	heard, refused := 0, 0
+	answered, refused := 0, 0
 	issued := certificates{}
 	s.eachPeer(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
 		r, err := askPeer(ctx, s, m.Name, trustRoute, question)
@@ -128,7 +127,7 @@ func (s *Server) pullTrust(ctx context.Context) error {
 		case err != nil:
 			return
 		}
-		heard++
+		answered++
 		for name, c := range r.Issued {
 			if c.Generation >= issued[name].Generation {
 				issued[name] = c
@@ -146,7 +145,7 @@ func (s *Server) pullTrust(ctx context.Context) error {
 			newest = t
 		}
 	})
-	s.removed.Store(refused > 0 && heard == 0)
+	s.removed.Store(refused > 0 && answered == 0)
 	if s.removed.Load() {
 		return fmt.Errorf("every reachable node rejected this node: %w", transport.ErrRevoked)
 	}
@@ -194,7 +193,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 	var report Report
 	var late, withOldCA []lateNode
 	for i, step := range steps {
-		if step.name == stepUse && ca != nil { // not earlier, because it overwrites the CA key that still signs
+		if step.name == stepUse && ca != nil { // store the new CA key only now, because it overwrites the key that has signed so far
 			key, err := encodeKey(ca.key)
 			if err != nil {
 				return report, err
@@ -212,13 +211,13 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		}
 		last := i == len(steps)-1 // a node that misses the last step only accepts the old key for longer
 		if len(late) > 0 && !r.Force && !last {
-			price := ""
+			consequence := ""
 			if r.CA {
-				price = ", after which the absent nodes must be removed and join again"
+				consequence = ", after which the absent nodes must be removed and join again"
 			}
 			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. "+
 				"Run %q when all nodes are responding, or now with --force%s",
-				describeLate(late), i+1, len(steps), step.name, rotateCommand(r.CA), price)
+				describeLate(late), i+1, len(steps), step.name, rotateCommand(r.CA), consequence)
 		}
 	}
 	what, where := "cluster key", "all nodes"

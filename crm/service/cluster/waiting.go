@@ -18,15 +18,16 @@ func (s *Server) noteWaiting(err error) {
 	}
 }
 
-// lockedOut reports whether the other nodes have replaced the CA without this one. Each round of [Server.Run] refreshes oldCA.
+// lockedOut reports whether the other nodes have replaced the CA without this one: one has recently refused this node's
+// certificate as too old, and this node has no working DC. Each round of [Server.Run] refreshes oldCA.
 func (s *Server) lockedOut() bool {
 	refused := s.oldCA.Load()
 	if refused == nil || time.Since(*refused) > 4*maxReconcileInterval {
 		return false
 	}
 	dc, active := s.o.Host.DC()
-	waitsAlone := dc == s.o.Dir.Identity().Node && !active
-	return dc == "" || waitsAlone
+	isDCWithoutLease := dc == s.o.Dir.Identity().Node && !active
+	return dc == "" || isDCWithoutLease
 }
 
 // joinAgain returns the instructions for a node that has missed the replacement of the CA.

@@ -1,5 +1,5 @@
-// Package database carries the requests of "crm database", and those between the agents of a replicated database, to the agent of
-// the right node. It has no state. Parameters and paths always come from the answering node's own CIB. See agents/mysql/DESIGN.md.
+// Package database routes the requests of "crm database", and those between the mysql agents of a replicated database, to the
+// agent on the right node. It has no state. Parameters and paths always come from the answering node's CIB, never from a request.
 package database
 
 import (
@@ -30,20 +30,21 @@ const (
 	peerPath  = rpc.Prefix + "database"
 )
 
-// Command is a task for a node's instance. Without a node, it is for the primary.
+// Command asks the database instance on Node to run a task. An empty Node means the primary.
 type Command struct {
 	Task     mysql.Task `json:"task"`
 	Resource string     `json:"resource"`
 	Node     string     `json:"node,omitempty"`
 }
 
-// Ask sends a command through a running daemon. The task says what T is.
+// Ask sends a command through a running daemon. T must be the type of answer that the command's task returns.
 func Ask[T mysql.Seeding | []mysql.Comparison](ctx context.Context, c *api.Client, command Command) (answer T, err error) {
 	err = c.Do(ctx, http.MethodPost, AdminPath, command, &answer)
 	return answer, err
 }
 
-// Opener returns [mysql.Daemon.Open]. The client takes node names as hosts, and must not be shared: a copy occupies a connection.
+// Opener returns the function for [mysql.Daemon.Open], which sends a request to another node and streams the answer. peers takes
+// node names as hosts. It must not be shared with other services, because copying a database occupies a connection for long.
 func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io.ReadCloser, error) {
 	return func(ctx context.Context, node string, q mysql.Request) (io.ReadCloser, error) {
 		open := api.OpenNode
@@ -51,7 +52,7 @@ func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io
 			open = openStallable
 		}
 		answer, err := open(ctx, peers, node, peerPath, q)
-		if api.ExitCode(err) == api.CodeProtocol {
+		if api.ExitCode(err) == api.CodeProtocol { // the other node runs a release without this route
 			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 		}
 		return answer, err
@@ -115,7 +116,7 @@ type unbuffered struct{ http.ResponseWriter }
 
 func (u unbuffered) Write(p []byte) (int, error) {
 	control := http.NewResponseController(u.ResponseWriter)
-	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout)) // else TCP gives up, later
+	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout)) // if this fails, the write ends only with the much longer timeout of TCP
 	defer control.SetWriteDeadline(time.Time{})
 	n, err := u.ResponseWriter.Write(p)
 	if err != nil {
@@ -160,23 +161,23 @@ func (s Server) answer(ctx context.Context, q mysql.Request, w io.Writer) error 
 	return s.withSecrets(ctx, d.Op, func(op resources.Op) error { return s.Agent.Answer(ctx, op, q, w) })
 }
 
-// checkTimeout bounds the wait for a replica to become ready. It leaves the check of the whole move time to answer.
+// checkTimeout bounds the wait for a replica to become ready. It is short, so that the caller's check of the move ends in time.
 const checkTimeout = 4 * time.Second
 
 // Blockers returns the reasons, as far as this node knows them, why a move cannot switch a database's primary.
 func (s Server) Blockers(ctx context.Context, m readiness.Move) []readiness.Blocker {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	now := s.cluster()
+	cluster := s.cluster()
 	var reasons []string
 	for _, id := range m.Stops[s.Node] {
-		if d, err := s.find(now, id); err == nil && d.Primary == s.Node && d.LosesPrimary(m) {
+		if d, err := s.find(cluster, id); err == nil && d.Primary == s.Node && d.LosesPrimary(m) {
 			reasons = append(reasons, fmt.Sprintf(`no replica of %s is ready to be promoted (see "crm health")`, id))
 		}
 	}
 	promoted := map[string]resources.Op{}
 	for _, id := range m.Starts[s.Node] {
-		if d, err := s.find(now, id); err == nil && d.Primary != "" && slices.Contains(d.Replicas, s.Node) {
+		if d, err := s.find(cluster, id); err == nil && d.Primary != "" && slices.Contains(d.Replicas, s.Node) {
 			promoted[id] = d.Op
 		}
 	}
@@ -200,8 +201,8 @@ func (s Server) whyNotReady(ctx context.Context, op resources.Op) string {
 
 func (s Server) cluster() *readiness.Cluster { return readiness.Read(s.CIB().Root(), time.Now()) }
 
-func (s Server) find(now *readiness.Cluster, id string) (readiness.Database, error) {
-	d, found := now.Database(id, s.Node)
+func (s Server) find(cluster *readiness.Cluster, id string) (readiness.Database, error) {
+	d, found := cluster.Database(id, s.Node)
 	if !found || !s.Native(d.Op.Agent) {
 		return d, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("%s is not a replicated database: name a promotable clone of ocf:systole:mysql", id)}
 	}

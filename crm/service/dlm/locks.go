@@ -27,7 +27,8 @@ import (
 // must never leave a request unanswered, at whatever point the daemon is killed.
 
 const (
-	// memberTimeout is how long requests wait for a member that does not answer, beyond the ride-out: long enough for its fencing.
+	// memberTimeout is how long requests wait for a member that does not answer. It is long enough for the member's fencing, and
+	// is added to the ride-out, the time for which the cluster tolerates a silent node.
 	memberTimeout = 30 * time.Second
 	// lockRetryInterval is the pause before a blocked request is tried again.
 	lockRetryInterval = 100 * time.Millisecond
@@ -48,7 +49,7 @@ type requests interface {
 type lockState struct {
 	Held    lockspace.Locks  `json:"held"`
 	Waiting []kernel.Request `json:"waiting"`
-	// Taken counts the processed requests. Answers belong to the last change, and may not have reached the kernel yet.
+	// Taken counts the requests processed so far. Answers are the results of the last change, which the kernel may not have yet.
 	Taken   uint64           `json:"taken"`
 	Answers []kernel.Request `json:"answers"`
 }
@@ -67,8 +68,8 @@ type lockServer struct {
 	ask          func(ctx context.Context, node string, l lockspace.Lock) (conflict, error) // queries another node for a conflict
 	openDevice   func() (requests, error)
 	opened       chan struct{} // closed once device is set
-	lastAnswered time.Time     // when all members last answered, or when the first request after that came
-	unanswered   bool          // some member has not answered since then
+	lastAnswered time.Time     // when all members last answered, or when the first request that missed an answer began
+	unanswered   bool          // the last query was not answered by all members
 
 	mu     sync.Mutex // guards the fields below
 	device requests   // nil until it is opened
@@ -120,7 +121,7 @@ func (s *lockServer) save(l lockState) error {
 	return os.Rename(s.file()+".new", s.file())
 }
 
-// run serves until ctx is done. It begins at once if an earlier run of the daemon has served.
+// run serves lock requests until ctx is done. It waits for a call of open, unless an earlier daemon has left a state file.
 func (s *lockServer) run(ctx context.Context) {
 	if _, err := os.Stat(s.file()); err == nil {
 		_ = s.open() // the monitor reports an error
@@ -132,19 +133,19 @@ func (s *lockServer) run(ctx context.Context) {
 	}
 	defer s.device.Close()
 	defer context.AfterFunc(ctx, s.device.Interrupt)()
-	if !s.device.Holds(s.state.Taken + 1) { // the previous daemon may have died before it sent its answers
+	if !s.device.Holds(s.state.Taken + 1) { // no later request was read, so the previous daemon may have died before it sent its answers
 		s.sendAnswers()
 	}
-	for due := time.Now().Add(lockRetryInterval); ctx.Err() == nil; {
-		var until time.Time
+	for retryAt := time.Now().Add(lockRetryInterval); ctx.Err() == nil; {
+		var deadline time.Time // zero: without waiting requests, block until a new one arrives
 		if len(s.state.Waiting) > 0 {
-			if !time.Now().Before(due) {
+			if !time.Now().Before(retryAt) {
 				s.retry(ctx)
-				due = time.Now().Add(lockRetryInterval)
+				retryAt = time.Now().Add(lockRetryInterval)
 			}
-			until = due
+			deadline = retryAt
 		}
-		switch q, err := s.device.Take(s.state.Taken+1, until); {
+		switch q, err := s.device.Take(s.state.Taken+1, deadline); {
 		case err == nil:
 			s.serve(ctx, q)
 		case !errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil:
@@ -194,8 +195,9 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 			}
 		}
 	case kernel.Cancel:
-		w := q
-		if w.Op = kernel.Lock; next.removeWaiting(w) {
+		cancelled := q
+		cancelled.Op = kernel.Lock
+		if next.removeWaiting(cancelled) {
 			next.answer(q, 0)
 		} else {
 			next.answer(q, unix.ENOENT)
@@ -206,7 +208,6 @@ func (s *lockServer) serve(ctx context.Context, q kernel.Request) {
 	s.commit(next)
 }
 
-// retry tries the requests that wait, oldest first.
 func (s *lockServer) retry(ctx context.Context) {
 	for _, q := range s.state.Waiting {
 		held, err := s.findConflict(ctx, q)
@@ -220,10 +221,11 @@ func (s *lockServer) retry(ctx context.Context) {
 	}
 }
 
-// resolve answers q, given the result of findConflict. It returns false if q must keep waiting.
+// resolve answers q, given the results of findConflict: the conflicting lock held, and err. It returns false if q must keep waiting.
 func (b *lockState) resolve(q kernel.Request, l lockspace.Lock, held *lockspace.Lock, err error) (answered bool) {
+	mayPassLater := held != nil || (err != nil && !errors.Is(err, errNoMember))
 	switch {
-	case q.Wait && (held != nil || err != nil && !errors.Is(err, errNoMember)):
+	case q.Wait && mayPassLater:
 		return false
 	case err != nil:
 		b.answer(q, unix.ENOLCK)
@@ -248,14 +250,17 @@ func (b *lockState) answer(q kernel.Request, result unix.Errno) {
 
 // removeWaiting removes a request from Waiting, and reports whether it was there.
 func (b *lockState) removeWaiting(q kernel.Request) bool {
-	i := slices.IndexFunc(b.Waiting, func(w kernel.Request) bool { w.Wait, w.Flags = q.Wait, q.Flags; return w == q })
+	i := slices.IndexFunc(b.Waiting, func(w kernel.Request) bool {
+		w.Wait, w.Flags = q.Wait, q.Flags // ignore these two fields in the comparison
+		return w == q
+	})
 	if i >= 0 {
 		b.Waiting = slices.Delete(b.Waiting, i, i+1)
 	}
 	return i >= 0
 }
 
-// commit saves the new state, and then sends its answers. If saving fails, so does the monitor; the locks in memory stay valid.
+// commit saves the new state, and then sends its answers. A failed save fails controld's monitor, but the change still applies.
 func (s *lockServer) commit(next lockState) {
 	if err := s.save(next); err != nil {
 		s.fail(err)
@@ -274,7 +279,7 @@ func (s *lockServer) sendAnswers() {
 	}
 }
 
-// lockOf returns a request's lock as this node has it: without the node's number.
+// lockOf returns the lock that a request describes. Node stays 0, because the stored locks are all this node's.
 func lockOf(q kernel.Request) lockspace.Lock {
 	return lockspace.Lock{Space: q.Space, Inode: q.Inode, Start: q.Start, End: q.End, Exclusive: q.Exclusive, Owner: q.Owner, PID: q.PID}
 }
@@ -284,9 +289,10 @@ var (
 	errContended = errors.New("another node is requesting the lock at the same time")
 )
 
-// findConflict returns a lock, on any node, that conflicts with q. If there is none, the requested lock stays claimed until
-// the next commit. Simultaneous claims are retried after a random pause. A non-blocking request also retries a member that
-// does not answer, until the timeout.
+// findConflict returns a lock, on any node, that conflicts with q. Before asking the other members, it sets a claim: a note,
+// visible to them, that this node is about to take the lock. If there is no conflict, the claim stays until the next commit.
+// If two nodes claim at once, they retry after a random pause. A non-blocking request also retries a silent member until
+// the timeout; a blocking one is retried later from the waiting list.
 func (s *lockServer) findConflict(ctx context.Context, q kernel.Request) (*lockspace.Lock, error) {
 	l := lockOf(q)
 	if held := s.state.Held.Conflict(l); held != nil {
@@ -305,8 +311,9 @@ func (s *lockServer) findConflict(ctx context.Context, q kernel.Request) (*locks
 			s.setClaim(nil)
 		}
 		s.unanswered = err != nil && err != errContended && err != errNoMember
-		final := err != errContended && (!s.unanswered || q.Wait || time.Since(s.lastAnswered) > s.timeout())
-		if final || !wake.Sleep(ctx, rand.N(pause)) {
+		retryMember := s.unanswered && !q.Wait && time.Since(s.lastAnswered) <= s.timeout()
+		again := err == errContended || retryMember
+		if !again || !wake.Sleep(ctx, rand.N(pause)) {
 			return held, err
 		}
 	}
@@ -328,19 +335,19 @@ func (s *lockServer) setClaim(l *lockspace.Lock) {
 // askAll asks all other members for a conflict. It reads the members after the claim is set, so that a node that joins
 // later finds the claim. If claims is true, another node's claim is the error errContended.
 func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) (*lockspace.Lock, error) {
-	k := s.snapshot()
-	if k == nil {
+	state := s.snapshot()
+	if state == nil {
 		return nil, errors.New("the members of the lockspace are not known yet")
 	}
-	me := k.me().ID
-	i := slices.IndexFunc(k.record.Spaces, func(s lockspace.Space) bool { return lockspace.ID(s.Name) == l.Space && s.Stage(me) != "" })
+	me := state.me().ID
+	i := slices.IndexFunc(state.record.Spaces, func(s lockspace.Space) bool { return lockspace.ID(s.Name) == l.Space && s.Stage(me) != "" })
 	if i < 0 {
 		return nil, errNoMember
 	}
 	var others []string
 	ids := map[string]int{}
-	for _, id := range k.record.Spaces[i].Nodes() {
-		if name := k.record.Node(id).Name; id != me {
+	for _, id := range state.record.Spaces[i].Nodes() {
+		if name := state.record.Node(id).Name; id != me {
 			others, ids[name] = append(others, name), id
 		}
 	}
@@ -350,7 +357,11 @@ func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) 
 		err error
 	}
 	var failed error
-	for i, a := range api.FromAll(others, func(node string) (a answer) { a.conflict, a.err = s.ask(ctx, node, l); return a }) {
+	answers := api.FromAll(others, func(node string) answer {
+		c, err := s.ask(ctx, node, l)
+		return answer{c, err}
+	})
+	for i, a := range answers {
 		switch {
 		case a.err != nil:
 			failed = a.err

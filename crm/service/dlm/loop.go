@@ -22,27 +22,26 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file is the control loop: it reads the replicated log and the kernel, and executes the step that lockspace.Next
-// returns. It must never act on the CIB of a disconnected pair (Snapshot.Apart), whose changes may be discarded.
+// This file is the control loop: it reads the replicated log and the kernel, and executes the step that lockspace.Next returns.
+// It must never act while a two-node cluster is split (Snapshot.Apart), because the CIB is then a private copy that may be discarded.
 
 const (
 	// retryAfter is the pause after a step that has failed, and the longest wait for an entry to come back from the log.
 	retryAfter = 250 * time.Millisecond
-	// The kernel is polled: it sends no event when a recovery ends, and reports a withdraw only seconds later.
+	// The kernel is polled, because it sends no event when a recovery ends, and reports GFS2's withdrawal after an error only late.
 	roundPollInterval, idlePollInterval = 50 * time.Millisecond, time.Second
 	// mountTimeout is how long a mount may wait without any progress. A waiting mount cannot be killed, so it must be
 	// refused before a start with the default timeout expires.
 	mountTimeout = 15 * time.Second
 
-	attrTerminate = "terminate"
+	attrTerminate = "terminate" // the node attribute by which a node asks to be fenced
 )
 
-// loop is the state of Run's goroutine.
 type loop struct {
 	*Service
 	node    Node
-	now     loopState
-	text    string // now.record as it is stored in the CIB
+	now     loopState // what the current step is based on
+	text    string    // now.record as it is stored in the CIB
 	fencing fencingSetup
 
 	events       *kernel.Events // nil until controld runs here
@@ -64,7 +63,9 @@ func (l *loop) run(ctx context.Context) {
 		var pause time.Duration
 		if snap := l.node.Store().Snapshot(); !snap.Apart {
 			var err error
-			if pause, err = l.step(ctx, snap.CIB); l.recordOutcome(err) {
+			pause, err = l.step(ctx, snap.CIB)
+			l.recordOutcome(err)
+			if err != nil {
 				pause = retryAfter
 			}
 		}
@@ -97,8 +98,8 @@ func (l *loop) step(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	return -1, nil
 }
 
-// recordOutcome publishes the error of a step for the monitor of controld, and reports whether there is one.
-func (l *loop) recordOutcome(err error) bool {
+// recordOutcome publishes the error of a step, or the end of an error, for the monitor of the resource agent controld.
+func (l *loop) recordOutcome(err error) {
 	if err != nil && l.now.fault == nil {
 		l.cfg.Log.Warn("lock management for GFS2 failed on this node; retrying", "err", err)
 		l.now.faultSince = time.Now()
@@ -107,7 +108,6 @@ func (l *loop) recordOutcome(err error) bool {
 		l.now.fault = err
 		l.publish()
 	}
-	return err != nil
 }
 
 func (l *loop) publish() { l.published.Store(new(l.now)) }
@@ -125,24 +125,29 @@ func (l *loop) pollInterval() (pause time.Duration) {
 
 // waitForChange returns when something has changed that the next step depends on, or after a pause that is not 0.
 func (l *loop) waitForChange(ctx context.Context, pause time.Duration) {
-	var over <-chan time.Time
+	var timeout <-chan time.Time
 	if pause > 0 {
-		over = time.After(pause)
+		timeout = time.After(pause)
 	}
 	for {
 		snap := l.node.Store().Snapshot()
-		if c := snap.CIB; !snap.Apart && (command.Lockspaces(c) != l.text || c.Configuration() != l.fencing.config || !maps.Equal(l.fencing.machines(c), l.now.facts.Machines)) {
+		if !snap.Apart && l.inputsDiffer(snap.CIB) {
 			return
 		}
 		select {
 		case <-snap.Next:
 			continue
 		case <-l.wakeup:
-		case <-over:
+		case <-timeout:
 		case <-ctx.Done():
 		}
 		return
 	}
+}
+
+// inputsDiffer reports whether c has another lockspace record, configuration or node state than the last step was based on.
+func (l *loop) inputsDiffer(c *cib.CIB) bool {
+	return command.Lockspaces(c) != l.text || c.Configuration() != l.fencing.config || !maps.Equal(l.fencing.machines(c), l.now.facts.Machines)
 }
 
 // readLog updates the record and the facts about the nodes from the CIB.
@@ -152,7 +157,10 @@ func (l *loop) readLog(c *cib.CIB) error {
 		l.now.rideOut = options.Read(c.Configuration(), time.Now()).RideOut()
 	}
 	f := &l.now.facts
-	f.Name, f.Addr, f.Machines, f.Starting, f.MountBlocker = l.cfg.Name, l.cfg.Addr, l.fencing.machines(c), l.starting.Load() > 0, ""
+	f.Name, f.Addr = l.cfg.Name, l.cfg.Addr
+	f.Machines = l.fencing.machines(c)
+	f.Starting = l.starting.Load() > 0
+	f.MountBlocker = ""
 	if err := l.fencing.blocker(); err != nil {
 		f.MountBlocker = err.Error()
 	}
@@ -177,14 +185,15 @@ func (l *loop) readKernel() (err error) {
 		}
 	}
 	f.Self, f.Comms, f.Local = 0, nil, nil
-	ours := f.Starting || l.now.record.NodeOf(f.Name, f.Boot).ID != 0
-	if !ours {
+	inUse := f.Starting || l.now.record.NodeOf(f.Name, f.Boot).ID != 0
+	if !inUse {
 		self, err := controld.Running()
-		if ours = self != 0; err != nil {
+		if err != nil {
 			return err
 		}
+		inUse = self != 0
 	}
-	if ours {
+	if inUse {
 		if f.Self, f.Comms, err = kernel.Comms(); err == nil {
 			f.Local, err = l.readSpaces()
 		}
@@ -219,7 +228,8 @@ func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 		name := string(s)
 		local := lockspace.Local{Name: name, Prepared: state.ID != 0, Listed: len(state.Members) > 0, Recovered: state.Recovered, Withdrawn: state.Withdrawn,
 			Mounting: waits[s] == kernel.Mount, Unmounting: waits[s] == kernel.Unmount, Memory: l.memory[name]}
-		if memory[name] = local.Memory; local.Mounting {
+		memory[name] = local.Memory
+		if local.Mounting {
 			mounting[name] = cmp.Or(l.mounting[name], time.Now())
 			local.Overdue = min(time.Since(mounting[name]), time.Since(l.now.changed)) > mountTimeout
 		}
@@ -272,7 +282,7 @@ func (l *loop) propose(ctx context.Context, c *cib.CIB, step lockspace.Step) {
 		l.commit(ctx, e)
 		return
 	}
-	if step.Space != "" {
+	if step.Space != "" { // this node would be the lockspace's first member
 		if err := l.checkNotMountedElsewhere(ctx, c, step.Space); err != nil {
 			l.report(ctx, fmt.Sprintf("the mount of %s on %s is waiting: %v", step.Space, l.cfg.Name, err))
 			return

@@ -15,8 +15,8 @@ import (
 	"systole/crm/service/rpc"
 )
 
-// This file has the two read-only queries between nodes: whether a node has a lockspace, and whether it has a conflicting
-// lock. A missing answer must never count as "no".
+// This file has the two read-only queries that the DLM services of different nodes send each other: whether a node's kernel has a
+// lockspace, and whether a node holds a conflicting POSIX lock. A missing answer must never count as "no".
 
 const maxMessage = 1 << 10
 
@@ -44,7 +44,8 @@ func hasLockspace(space kernel.Space) (bool, error) {
 	return len(state.Members) > 0, err
 }
 
-// checkNotMountedElsewhere fails unless every other node that may be running confirms that it lacks the lockspace (rule L5).
+// checkNotMountedElsewhere fails unless every other node that may be running confirms that its kernel lacks the lockspace. This
+// catches a mount that the cluster has no record of, such as one made under Corosync. Silent nodes are known to run nothing.
 func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, space string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()

@@ -1,5 +1,5 @@
-// Package dlm is the daemon's part of GFS2: it takes the steps that crm/service/lockspace decides on, and serves POSIX locks.
-// crm/service/lockspace/DESIGN.md has the protocol. In a cluster where controld has never started it must touch nothing.
+// Package dlm controls the kernel's distributed lock manager (DLM) for GFS2. It executes the steps that crm/service/lockspace
+// decides on, and serves POSIX locks. It must touch nothing until controld, the resource agent that enables it, has started.
 package dlm
 
 import (
@@ -37,7 +37,7 @@ type Config struct {
 	// Name and Addr are this node's, Cluster is the cluster's name.
 	Name, Cluster string
 	Addr          netip.Addr
-	// Dir is for files that must outlast the daemon, and not a boot.
+	// Dir is for files that must survive a restart of the daemon, but not a reboot.
 	Dir string
 	// Peers is an HTTP client whose URL host is a node name. A node that works answers within PeerTimeout.
 	Peers       *http.Client
@@ -62,7 +62,7 @@ type loopState struct {
 	record     lockspace.Record
 	changed    time.Time // when the record last changed
 	facts      lockspace.Facts
-	rideOut    time.Duration // the cluster option ride-out
+	rideOut    time.Duration // how long the cluster tolerates a silent node (the option ride-out)
 	fault      error         // the error of the last step, or nil
 	faultSince time.Time     // when the steps began to fail
 }
@@ -77,7 +77,7 @@ func (k *loopState) me() lockspace.Node {
 	return lockspace.Node{}
 }
 
-// slowThreshold is how long a round or a failing step may last before it is reported.
+// slowThreshold is how long a change of a lockspace's members, or a failing step, may last before it is reported.
 const slowThreshold = 10 * time.Second
 
 // New makes the service; it opens nothing.
@@ -93,6 +93,7 @@ func (s *Service) Run(ctx context.Context, node Node) {
 	defer wait.Wait()
 	s.store.Store(node.Store())
 	wait.Go(func() { s.locks.run(ctx) })
+	// Sleep until controld is used on any node.
 	for snap := node.Store().Snapshot(); !s.used.Load() && command.Lockspaces(snap.CIB) == ""; snap = node.Store().Snapshot() {
 		select {
 		case <-snap.Next:
@@ -101,15 +102,16 @@ func (s *Service) Run(ctx context.Context, node Node) {
 			return
 		}
 	}
-	// The store begins with an old CIB, and the last run of the daemon may have acted on a newer one.
-	if wake.Until(ctx, retryAfter, func() bool {
+	// The store begins with an old CIB, and the previous daemon may have acted on a newer one. So catch up with the log first.
+	caughtUp := func() bool {
 		index, err := node.ReadIndex(ctx)
 		if err != nil {
 			return false
 		}
 		snap, err := node.Store().WaitIndex(ctx, index)
-		return err == nil && !snap.Apart
-	}) {
+		return err == nil && !snap.Apart // Apart: the private CIB of a split two-node cluster
+	}
+	if wake.Until(ctx, retryAfter, caughtUp) {
 		(&loop{Service: s, node: node}).run(ctx)
 	}
 }
@@ -119,7 +121,7 @@ func (s *Service) Obstacle() error {
 	if st := s.store.Load(); st != nil {
 		return readFencing(st.Snapshot().CIB).blocker()
 	}
-	return nil // each mount is judged again
+	return nil // Run has not begun; the loop checks the fencing again before each mount
 }
 
 // Start implements controld.Service. It waits until the loop has registered this node and configured the kernel.
@@ -127,10 +129,11 @@ func (s *Service) Start(ctx context.Context) error {
 	s.starting.Add(1)
 	defer s.starting.Add(-1)
 	s.use()
-	if wake.Until(ctx, roundPollInterval, func() bool {
-		self, _, _ := kernel.Comms() // the loop meets an error too, and may not have noticed a stop yet
+	configured := func() bool {
+		self, _, _ := kernel.Comms() // read directly, as the loop may not have noticed a stop yet; the loop reports any error
 		return self != 0 && self == s.published.Load().me().ID
-	}) {
+	}
+	if wake.Until(ctx, roundPollInterval, configured) {
 		return s.locks.open()
 	}
 	if k := s.published.Load(); k != nil && k.fault != nil {

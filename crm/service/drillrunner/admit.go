@@ -19,7 +19,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file decides whether the cluster is ready for a drill, and makes the drill's plan.
+// This file decides whether the cluster is ready for a drill (a failover test), and makes the drill's plan.
 
 // idleTimeout lets the cluster finish what the user's last command has begun.
 const idleTimeout = 10 * time.Second
@@ -28,6 +28,7 @@ func refusal(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: "the drill was not started: " + fmt.Sprintf(format, args...)}
 }
 
+// refuseSecond returns an error if the CIB records a drill that is still in progress.
 func refuseSecond(root *cib.Element) error {
 	last := drill.Last(root)
 	if last.State == drill.InProgress {
@@ -36,7 +37,7 @@ func refuseSecond(root *cib.Element) error {
 	return nil
 }
 
-// checkedPlan runs all standby checks, and plans a drill if the cluster has no problem.
+// checkedPlan checks that the standby nodes could take over, and plans a drill if the cluster has no problem or r.Force is set.
 func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, error) {
 	c.CatchUp(ctx)
 	if err := refuseSecond(c.CIB().Root()); err != nil {
@@ -77,11 +78,11 @@ func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Sco
 	if err != nil {
 		return catalog.Scope{}, &api.Error{Code: api.CodeNoSuch, Message: err.Error()}
 	}
-	plan, _ := drill.Make(s.Source, s.Now, options) // if there is none, a problem may give the better reason
+	plan, _ := drill.Make(s.Source, s.Now, options) // checkedPlan reports the error, after the checks
 	return scopeOf(s, r, append(plan.Moves(), chosen.Parts[0].ID)), nil
 }
 
-// scopeOf returns the resources whose problems matter to a drill. The zero scope is all: a reset concerns every service.
+// scopeOf returns the resources whose problems matter to a drill. The zero Scope means all, as when a whole node is fenced.
 func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 	if r.Service == "" || r.Fence {
 		return catalog.Scope{}
@@ -97,14 +98,14 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.
 	if err != nil {
 		return err
 	}
-	barring := problem.BarsDrill
+	blockingTraits := problem.BarsDrill
 	if r.Fence {
-		barring |= problem.BarsFencingDrill
+		blockingTraits |= problem.BarsFencingDrill
 	}
 	var blockers []string
 	for _, p := range standby.Update(known, reports) {
-		bars := p.Kind.Traits().Drill.Has(barring) || p.Severity == problem.Critical
-		if bars && scope.Concerns(p) {
+		blocks := p.Kind.Traits().Drill.Has(blockingTraits) || p.Severity == problem.Critical
+		if blocks && scope.Concerns(p) {
 			blockers = append(blockers, p.Summary)
 		}
 	}
@@ -122,6 +123,7 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.
 	return settleErr
 }
 
+// canReset reports whether a fence device that cuts the power can run somewhere, and may cover node.
 func canReset(doc *cib.CIB, node string) bool {
 	setup := fencing.Read(effective.Read(doc.Root(), time.Now()), node, command.NodeNames(doc))
 	usable := func(d fencing.Device) bool {

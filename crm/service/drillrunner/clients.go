@@ -35,12 +35,13 @@ const answerTimeout = 30 * time.Second
 // address is a virtual IP that is being moved, as it was on the node that it leaves.
 type address struct {
 	readiness.VirtualIP
-	// pages are the answers to HTTP and TLS, which must not get worse.
+	// pages are the HTTP and TLS answers from before the move. The answers after the move must not be worse.
 	pages []client.Answer
 	// portWarning is the standby check's warning about the new node's ports. The drill clears it if clients are served there.
 	portWarning string
 }
 
+// nodeOf returns the node of the service that contains a primitive, or "" if the primitive is not among these services.
 func nodeOf(services drill.Services, primitive string) string {
 	for _, v := range services {
 		if slices.Contains(v.Members, primitive) {
@@ -50,17 +51,19 @@ func nodeOf(services drill.Services, primitive string) string {
 	return ""
 }
 
-// recordBaseline notes how the addresses answer before they move. What cannot be found out now is not compared later.
+// recordBaseline records how the virtual IPs answer before they move. An answer that cannot be obtained is not compared later.
 func (r *run) recordBaseline(ctx context.Context, to drill.Services) {
 	r.addresses = nil
 	_, isFarm := catalog.FarmOf(r.status())
 	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).VirtualIPs() {
 		target := nodeOf(to, f.Resource)
-		if target == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) { // checkFarm asks that
+		// Skip an address that does not move. The file share of a farm (a load-balanced site) is left to checkFarm.
+		if target == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) {
 			continue
 		}
 		a := address{VirtualIP: f, pages: r.pages(ctx, f)}
-		if found, _ := r.finding(ctx, f.Node, readiness.Key{Check: readiness.Ports, Resource: f.Resource}, target); found.Verdict == readiness.Faulty {
+		portCheck := readiness.Key{Check: readiness.Ports, Resource: f.Resource}
+		if found, _ := r.finding(ctx, f.Node, portCheck, target); found.Verdict == readiness.Faulty {
 			a.portWarning = found.Detail
 		}
 		r.addresses = append(r.addresses, a)
@@ -108,11 +111,11 @@ func (r *run) checkServed(ctx context.Context, services drill.Services) (detail 
 		}
 		parts = append(parts, evidence)
 	}
-	ofFarm, err := r.checkFarm(ctx, services)
-	return strings.Join(append(parts, ofFarm...), "; "), err
+	farmEvidence, err := r.checkFarm(ctx, services)
+	return strings.Join(append(parts, farmEvidence...), "; "), err
 }
 
-// checkAddress returns the evidence that an address is served on a node, or why it cannot be asked.
+// checkAddress checks that a virtual IP is served on a node. It returns a phrase that says what answered, or why nothing was tested.
 func (r *run) checkAddress(ctx context.Context, a address, node string) (evidence string, _ error) {
 	f, err := r.finding(ctx, node, readiness.Key{Check: readiness.Reachable, Resource: a.Resource}, "")
 	untested := a.Address.String() + " not tested: "
@@ -142,7 +145,7 @@ func (r *run) checkAddress(ctx context.Context, a address, node string) (evidenc
 	})
 }
 
-// compare has a node ask an address, and returns an error for the first answer that is worse than before.
+// compare has a node repeat the requests that gave the answers in before. It returns an error if an answer has become worse.
 func (r *run) compare(ctx context.Context, from string, f readiness.VirtualIP, before []client.Answer) error {
 	var questions []client.Question
 	for _, answer := range before {

@@ -1,7 +1,7 @@
 // Package drillrunner runs "crm cluster drill" in the daemon: a failover test that moves services to their standby and back.
 //
-// A drill runs in the goroutine of its request. If that is lost, [Conductor.Run] on any node removes the drill's
-// constraints. crm/control/drill makes the plan, and has the DESIGN.md.
+// A drill runs in the goroutine of its HTTP request, and moves services with temporary location constraints. If its daemon
+// dies, [Conductor.Run] on any node removes the constraints. crm/control/drill makes the plan.
 package drillrunner
 
 import (
@@ -22,7 +22,7 @@ import (
 	"systole/crm/status"
 )
 
-// Conductor is one node's part in drills. All exported fields are required.
+// Conductor runs the drills that are requested on this node, and cleans up abandoned ones. All exported fields are required.
 type Conductor struct {
 	Node string
 	// RunDir is emptied by a boot.
@@ -33,10 +33,10 @@ type Conductor struct {
 	Backend api.Backend
 	// RecordEvent writes an event into the history.
 	RecordEvent func(context.Context, command.Told)
-	// Check runs the standby checks of all nodes.
+	// Check has all nodes check whether they could take over the services for which they are the standby.
 	Check   func(context.Context) []standby.Report
 	Clients Clients
-	// SameData returns an error if some primitives have begun a second set of data on a node.
+	// SameData returns an error if resources that have moved to node have started a new, separate set of data there.
 	SameData func(ctx context.Context, node string, resources []string) error
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers *http.Client
@@ -48,7 +48,7 @@ type Conductor struct {
 
 const (
 	cleanupInterval = 2 * time.Second
-	// writeTimeout outlasts the election of a DC.
+	// writeTimeout is longer than the election of a DC, during which no write succeeds.
 	writeTimeout  = 30 * time.Second
 	retryInterval = 250 * time.Millisecond
 )
@@ -62,7 +62,7 @@ func (c *Conductor) Run(ctx context.Context) {
 		if !c.abandoned(before) {
 			continue
 		}
-		after := drill.Pinned(before.Root(), nil)
+		after := drill.Pinned(before.Root(), nil) // pinning nothing removes the drill's constraints
 		last := drill.Last(after)
 		if last.State == drill.InProgress {
 			last.State = drill.Interrupted
@@ -112,7 +112,7 @@ func (c *Conductor) propose(ctx context.Context, before *cib.CIB, after *cib.Ele
 	if patch.Empty() {
 		return nil
 	}
-	patch.Source = nil
+	patch.Source = nil // drop the patch's version numbers; ExpectVersion guards the configuration instead
 	patch.Target = nil
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

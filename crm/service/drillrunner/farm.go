@@ -20,30 +20,31 @@ import (
 // This file checks that all web machines of a farm (a load-balanced site) serve after a move. Its virtual IP alone
 // would answer even if only the active machine did.
 
-// checkFarm checks the file share and the director, and returns a clause for each that works.
-func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []string, _ error) {
+// checkFarm checks that the farm's file share answers, and that its LVS director uses all web machines. It returns a phrase for each.
+func (r *run) checkFarm(ctx context.Context, moved drill.Services) (evidence []string, _ error) {
 	farm, isFarm := catalog.FarmOf(r.status())
 	shareMoved := nodeOf(moved, catalog.Lamp.ID(catalog.ShareIP)) != ""
-	if !isFarm || !shareMoved && nodeOf(moved, catalog.Lamp.ID(catalog.VIP)) == "" {
+	siteMoved := nodeOf(moved, catalog.Lamp.ID(catalog.VIP)) != ""
+	if !isFarm || (!shareMoved && !siteMoved) {
 		return nil, nil
 	}
-	if shareMoved && farm.Mounters != nil {
+	if shareMoved && farm.Mounters != nil { // Mounters are the nodes that mount the share
 		share, open := r.share(farm)
 		for _, from := range farm.Mounters {
 			if err := r.retry(ctx, answerTimeout, func() error { return r.compare(ctx, from, share, open) }); err != nil {
 				return nil, fmt.Errorf("with the files and the database on %s, asked from %s: %w", farm.Active, from, err)
 			}
 		}
-		found = append(found, "the share answers "+strings.Join(farm.Mounters, ", "))
+		evidence = append(evidence, "the share answers "+strings.Join(farm.Mounters, ", "))
 	}
 	webs, err := r.awaitRealServers(ctx)
 	if webs != nil {
-		found = append(found, "the director sends visitors to "+strings.Join(webs, ", "))
+		evidence = append(evidence, "the director sends visitors to "+strings.Join(webs, ", "))
 	}
-	return found, err
+	return evidence, err
 }
 
-// share returns the address of the share, and the ports that must be open.
+// share returns the virtual IP of the file share, and the expected answers: one open port for each of its ports.
 func (r *run) share(farm catalog.Farm) (share readiness.VirtualIP, open []client.Answer) {
 	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).VirtualIPs() {
 		if f.Resource == catalog.Lamp.ID(catalog.ShareIP) {
@@ -81,7 +82,7 @@ func realServers(all []api.NodeDirectors, webs []string) (served []string, _ err
 	return nil, fmt.Errorf("no node has answered for the active director %s", id)
 }
 
-// upIn returns the web machines to which a director sends visitors, or an error if one is down that is not drained.
+// upIn returns the web machines to which the director d sends visitors. It fails if one is down without having been drained.
 func upIn(d control.Status, node string, webs []string) (served []string, _ error) {
 	for _, v := range d.Services {
 		for _, s := range v.Servers {

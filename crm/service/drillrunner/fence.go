@@ -25,8 +25,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device,
-// verifies that it has really rebooted, and waits for its return.
+// This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device, verifies that it
+// has rebooted, and waits for its return. The proof of a reboot is a new boot token: a random string that lasts until the next boot.
 
 var bootRoute = rpc.Route[bootRequest, string]{Path: rpc.Prefix + "drill/boot"}
 
@@ -44,7 +44,7 @@ type bootRequest struct {
 	Sync bool
 }
 
-// Mount answers other nodes with a random token that lasts until this node's next boot. A container has no boot ID of its own.
+// Mount adds the route that returns this node's boot token. The kernel's boot ID would not do, because containers share it.
 func (c *Conductor) Mount(mux *rpc.Mux) {
 	bootRoute.Mount(mux, func(_ context.Context, r bootRequest) (string, error) {
 		if r.Sync {
@@ -60,7 +60,6 @@ func (c *Conductor) Mount(mux *rpc.Mux) {
 	})
 }
 
-// bootToken fetches a node's boot token; see [Conductor.Mount].
 func (r *run) bootToken(ctx context.Context, node string, request bootRequest) (token string, err error) {
 	timeout := bootIDTimeout
 	if request.Sync {
@@ -101,7 +100,8 @@ func requireEmpty(s *status.Status, node string) error {
 	return nil
 }
 
-// timedFence fences the node and measures how soon its power goes. For a pair it also notes whether that is too slow.
+// timedFence fences the node, and measures the time until its power is off. In a two-node cluster, it also records a warning if
+// that time is too long for the delay that keeps the two nodes from fencing each other at once.
 func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string, _ error) {
 	doc := r.CIB()
 	measuring, stop := context.WithCancel(ctx)
@@ -131,16 +131,17 @@ func (r *run) timeUntilOff(ctx context.Context, node string) (lasted time.Durati
 	return lasted + powerOffPollInterval
 }
 
-// fence resets the node, whatever stonith-action is. It judges by the boot token, as the request dies with a fenced DC.
+// fence resets the node, whatever stonith-action says. It judges success by the boot token, because the fencing request gets no
+// reply if the target is the DC.
 func (r *run) fence(ctx context.Context, round drill.Round) error {
 	r.online = slices.DeleteFunc(r.online, func(node string) bool { return node == round.Node })
 	// A device that is interrupted between off and on would leave the node off.
-	_, refused := r.Backend.Fence(context.WithoutCancel(ctx), api.FenceRequest{Target: round.Node, Action: "reboot", Reason: "crm cluster drill"})
+	_, fenceErr := r.Backend.Fence(context.WithoutCancel(ctx), api.FenceRequest{Target: round.Node, Action: "reboot", Reason: "crm cluster drill"})
 	began := time.Now()
 	return r.watch(ctx, retryInterval, func(*status.Status) (bool, error) {
 		boot, _ := r.bootToken(ctx, round.Node, bootRequest{}) // a node that is off does not answer
 		if boot == r.boot && time.Since(began) > powerOffTimeout {
-			return false, cmp.Or(refused, notReset(round.Node))
+			return false, cmp.Or(fenceErr, notReset(round.Node))
 		}
 		return boot != r.boot, nil
 	})
@@ -154,14 +155,14 @@ func notReset(node string) error {
 func (r *run) rejoin(ctx context.Context, round drill.Round) error {
 	began := time.Now()
 	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
-		boot, unreachable := r.bootToken(ctx, round.Node, bootRequest{})
+		boot, askErr := r.bootToken(ctx, round.Node, bootRequest{})
 		switch {
 		case boot == r.boot:
 			return false, notReset(round.Node)
 		case time.Since(began) > returnTimeout:
 			return false, fmt.Errorf("%s has not rejoined after %s; check that it boots and starts systoled", round.Node, problem.Length(returnTimeout))
 		}
-		return unreachable == nil && isOnline(s, round.Node) && r.idle(ctx), nil
+		return askErr == nil && isOnline(s, round.Node) && r.idle(ctx), nil
 	})
 	if err != nil {
 		return err

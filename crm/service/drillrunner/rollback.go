@@ -12,9 +12,9 @@ import (
 	"systole/resources"
 )
 
-// This file moves the services back to their own node after a drill has failed on the standby.
+// This file moves the services back to their original ("home") node after a drill has failed on the standby.
 
-// recoveryTimeout is how long the cluster may recover by itself. It never becomes idle while a monitor fails after each restart.
+// recoveryTimeout limits the first wait for the cluster's own recovery. A service that fails after each restart keeps it busy forever.
 const recoveryTimeout = 5 * time.Second
 
 func triesStandby(s drill.Step) bool {
@@ -27,7 +27,7 @@ func (r *run) rollBack(ctx context.Context, failed drill.Step) {
 		return
 	}
 	began := time.Now()
-	if err := r.pin(ctx, nil); err != nil {
+	if err := r.pin(ctx, nil); err != nil { // pinning nothing removes the constraints
 		return
 	}
 	_, _ = r.Backend.Settle(ctx, recoveryTimeout) // the outcome is read from the CIB
@@ -42,23 +42,24 @@ func (r *run) rollBack(ctx context.Context, failed drill.Step) {
 	if !r.mayReturn(failed) {
 		r.cleanUpFailures(ctx, failed)
 	}
-	r.tolerateExisting()
+	r.tolerateExisting() // the failures so far must not abort the move back
 	r.rollbackNode = failed.Node
 	_ = r.runAndReport(ctx, failed.Return()) // it reports its own failure
 }
 
-// mayReturn reports whether the scheduler would run the services on their own nodes again.
+// mayReturn reports whether the scheduler would run the services on their home nodes, if constraints pinned them there.
 func (r *run) mayReturn(s drill.Step) bool {
 	return drill.Try(drill.Pinned(r.CIB().Root(), s.Home), time.Now(), s.Home) == nil
 }
 
-// cleanUpFailures cleans up the drill's failures on a standby that have left a resource stopped: "not configured" and
-// on-fail=stop would keep it from its own node too. It pins the services first, or the cluster would try the standby again.
+// cleanUpFailures clears the failures that the drill has caused on a standby and that have left a resource stopped. Some, such as
+// "not configured", keep the resource from starting anywhere. It first pins the services to their home nodes, because otherwise the
+// cluster would try the standby again.
 func (r *run) cleanUpFailures(ctx context.Context, s drill.Step) {
 	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
 		unrelated := r.tolerated[f] || f.node == s.Node || !r.scope.Covers(f.resource)
-		mayRun := f.action == resources.ActionStop || !r.stopped(f)
-		return unrelated || mayRun
+		mayStillRun := f.action == resources.ActionStop || !r.stopped(f)
+		return unrelated || mayStillRun
 	})
 	if len(caused) == 0 {
 		return

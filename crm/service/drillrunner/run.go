@@ -16,8 +16,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file runs one drill: it records its start in the CIB, runs the steps of the plan, and records the outcome.
-
+// run is the state of one drill. It records the drill's start in the CIB, runs the steps of the plan, and records the outcome.
 type run struct {
 	*Conductor
 	plan   drill.Plan
@@ -26,15 +25,15 @@ type run struct {
 	report func(Progress)
 
 	lastStatus   *status.Status   // the last CIB that was unpacked
-	tolerated    map[failure]bool // failures that are older than the current attempt
+	tolerated    map[failure]bool // failures that existed before the drill, or before its rollback
 	online       []string         // the nodes that must stay online
 	boot         string           // the boot token of the node that is being fenced
-	fenced       []string
-	addresses    []address     // of the current round
-	results      drill.Results // of earlier drills, and of the rounds that have ended
-	tooSlow      string        // a warning about the fence device
-	rollbackNode string        // after a failed step, only failures on this node count
-	longest      time.Duration // the longest interruption of a service so far
+	fenced       []string         // the nodes that were fenced and have returned
+	addresses    []address        // the virtual IPs that the current round moves
+	results      drill.Results    // the outcome for each service, from earlier drills and finished rounds
+	tooSlow      string           // a warning about the fence device
+	rollbackNode string           // after a failed step, only failures on this node count
+	longest      time.Duration    // the longest interruption of a service so far
 }
 
 var errCancelled = errors.New("the cluster has cancelled it, because it lost contact with this node or the configuration was replaced")
@@ -65,7 +64,7 @@ func (r *run) begin(ctx context.Context) error {
 	r.record = drill.Record{State: drill.InProgress, Node: r.Node, Began: time.Now().UTC().Truncate(time.Second)}
 	r.tolerateExisting()
 	return r.update(ctx, func(root *cib.Element) (*cib.Element, error) {
-		if drill.Last(root) == r.record { // only the answer to the last attempt was lost
+		if drill.Last(root) == r.record { // an earlier attempt was committed, but its reply was lost
 			return root, nil
 		}
 		r.results = drill.ResultsIn(status.Unpack(root, time.Now()))
@@ -90,7 +89,7 @@ func (r *run) runSteps(request context.Context) Progress {
 		if triesStandby(step) { // even if the command is killed, the services must not be left on a standby that cannot run them
 			ctx = context.WithoutCancel(request)
 		}
-		if step.Action != drill.CheckAway && request.Err() != nil {
+		if step.Action != drill.CheckAway && request.Err() != nil { // once services are on the standby, they are still checked there
 			return r.finish(ctx, drill.Interrupted, "")
 		}
 		err := r.runAndReport(ctx, step)
@@ -140,7 +139,7 @@ func (r *run) awaitIdle(ctx context.Context) {
 	r.CatchUp(ctx)
 }
 
-// finish removes the constraints and records the outcome, even if the command has gone.
+// finish removes the constraints and records the outcome, even if the user's command has exited.
 func (r *run) finish(ctx context.Context, state drill.State, detail string) Progress {
 	ctx = context.WithoutCancel(ctx)
 	ended := r.record

@@ -37,14 +37,14 @@ type Progress struct {
 	Detail string
 }
 
-// AdminHandler answers [Plan] and [Drill], for root only.
+// AdminHandler answers [Plan] and [Drill], for root only. It streams a drill's progress as JSON, one line per step.
 func (c *Conductor) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+"plan", api.Endpoint(api.MaxBody, c.checkedPlan))
 	mux.HandleFunc("POST "+AdminPrefix+"run", func(w http.ResponseWriter, r *http.Request) {
 		api.Stream(api.MaxBody, func(ctx context.Context, request Request, out io.Writer) error {
 			return c.conduct(ctx, request, func(p Progress) {
-				_ = json.NewEncoder(out).Encode(p) // ctx ends if the command has gone
+				_ = json.NewEncoder(out).Encode(p) // a write error can be ignored, because ctx ends when the client is gone
 				_ = http.NewResponseController(w).Flush()
 			})
 		}).ServeHTTP(w, r)
@@ -55,7 +55,7 @@ func (c *Conductor) AdminHandler() http.Handler {
 // Plan has a running daemon check the cluster, and plan a drill.
 func Plan(ctx context.Context, c *api.Client, r Request) (p drill.Plan, err error) {
 	err = c.Do(ctx, http.MethodPost, AdminPrefix+"plan", r, &p)
-	rejected := api.ExitCode(err) == api.CodeUsage
+	rejected := api.ExitCode(err) == api.CodeUsage // an older daemon either rejects the field Service, or ignores it
 	ignored := err == nil && p.Service == ""
 	if r.Service != "" && (rejected || ignored) {
 		return drill.Plan{}, refusal(`this node's daemon is too old to drill one service; upgrade it, and run "systemctl reload systoled"`)

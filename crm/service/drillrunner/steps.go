@@ -14,18 +14,18 @@ import (
 	"systole/crm/status"
 )
 
-// This file has the steps of a drill that move services, check them, and wait until they could move again.
+// This file has the steps of a drill that move services to their standby ("away") or back ("home"), and check them there.
 
 const (
 	// pollInterval is how often a move is polled, and so the precision of the measured interruptions.
 	pollInterval = 20 * time.Millisecond
-	// stuckAfter is how long a pinned service may be missing in an idle cluster: an agent may still have to raise a promotion score.
+	// stuckAfter is how long a moved service may stay down in an idle cluster. An agent may need time to raise its promotion score.
 	stuckAfter = 15 * time.Second
 	// minUptime is how long a service must stay up, to catch one that dies right after its start.
 	minUptime = 3 * time.Second
-	// warmUpTimeout gives a second monitor to a service that is slow with cold caches.
+	// warmUpTimeout leaves time for a second monitor, because the first may fail while a service's caches are cold.
 	warmUpTimeout = 45 * time.Second
-	// returnTimeout is enough for a server to boot, or for a mirror to catch up with that.
+	// returnTimeout is enough for a server to boot, or for a DRBD mirror to resynchronize after that boot.
 	returnTimeout = 15 * time.Minute
 )
 
@@ -36,7 +36,7 @@ func (r *run) runStep(ctx context.Context, s drill.Step) (detail string, err err
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
 		detail, err = r.checkServed(ctx, s.Away)
-		for _, v := range s.Away { // after the client check, because a server may make its directories only when used
+		for _, v := range s.Away { // check the data last, because a server may create its directories only when a client uses it
 			if err == nil {
 				err = r.SameData(ctx, v.Node, v.Members)
 			}
@@ -50,20 +50,21 @@ func (r *run) runStep(ctx context.Context, s drill.Step) (detail string, err err
 	case drill.AwaitReady:
 		err = r.awaitReady(ctx, s.Home)
 	case drill.MoveHome:
-		if r.rollbackNode == "" { // a retreat is urgent, and is not checked
+		if r.rollbackNode == "" { // the move back after a failure is urgent, and is not checked afterwards
 			r.recordBaseline(ctx, s.Home)
 		}
 		return r.move(ctx, s.Home)
 	case drill.CheckHome:
 		detail, err = r.checkServed(ctx, s.Home)
 		if err == nil {
-			err = r.awaitReady(ctx, s.Away) // the cluster is to be as ready as the drill has found it
+			err = r.awaitReady(ctx, s.Away) // the standby must be ready again, as it was before the drill
 		}
 	}
 	return detail, err
 }
 
-// pin replaces the drill's location constraints with ones for these services. It refuses if they would not run then.
+// pin replaces the drill's location constraints with ones that hold these services on their nodes. It fails if a simulation
+// shows that the services would not run there.
 func (r *run) pin(ctx context.Context, services drill.Services) error {
 	return r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
 		pinned := drill.Moved(status.Unpack(root, time.Now()), services)
@@ -71,7 +72,7 @@ func (r *run) pin(ctx context.Context, services drill.Services) error {
 	})
 }
 
-// move moves services and waits until they run. It returns their interruptions, each from the commit to its last start.
+// move moves services and waits until they run. It returns how long each was down, from the commit until its last start.
 func (r *run) move(ctx context.Context, services drill.Services) (string, error) {
 	if err := r.pin(ctx, services); err != nil {
 		return "", err

@@ -39,7 +39,7 @@ func (r *run) status() *status.Status {
 	return r.lastStatus
 }
 
-// tolerateExisting takes the present failures and online nodes as the baseline for newFailure.
+// tolerateExisting takes the current failures and online nodes as the baseline for newFailure.
 func (r *run) tolerateExisting() {
 	s := r.status()
 	r.tolerated = map[failure]bool{}
@@ -60,7 +60,7 @@ func (r *run) newFailure(s *status.Status) error {
 		return errCancelled
 	}
 	for _, f := range failures(s) {
-		counts := r.rollbackNode == "" || f.node == r.rollbackNode
+		counts := r.rollbackNode == "" || f.node == r.rollbackNode // during a rollback, further failures on the standby are expected
 		if counts && !r.tolerated[f] && r.involves(s, f.resource) {
 			return fmt.Errorf("the %s of %s failed on %s: %s", f.action, f.resource, f.node, f.reason)
 		}
@@ -83,6 +83,7 @@ func isOnline(s *status.Status, node string) bool {
 	return known && n.Online && !n.Unclean
 }
 
+// failure identifies one failed operation. call, the operation's call ID, distinguishes repeated failures.
 type failure struct {
 	node, resource, reason string
 	action                 resources.Action

@@ -19,33 +19,32 @@ import (
 // maxNamed is how many changes or resources one event lists.
 const maxNamed = 8
 
-// differences calls note with a phrase for each difference, such as "created primitive web". isPublic selects the values to
-// quote.
+// differences calls note with a phrase for each difference, such as "created primitive web". isPublic selects the values to quote.
 func differences(before, after *cib.Element, isPublic func(value string) bool, note func(o *object, what string)) {
-	old, now := objects(before), objects(after)
-	for _, id := range now.order {
-		is, was := now.byID[id], old.byID[id]
+	oldIndex, newIndex := objects(before), objects(after)
+	for _, id := range newIndex.order {
+		element, oldElement := newIndex.byID[id], oldIndex.byID[id]
 		switch {
-		case was == nil:
-			o := newObject(is)
-			made, _ := o.relocation()
-			note(o, cmp.Or(made, "created "+o.title()))
-		case is != was:
-			o := newObject(is)
+		case oldElement == nil:
+			o := newObject(element)
+			movePhrase, _ := o.relocation()
+			note(o, cmp.Or(movePhrase, "created "+o.title()))
+		case element != oldElement:
+			o := newObject(element)
 			for name, s := range o.settings {
 				s.public = s.public && isPublic(s.value)
 				o.settings[name] = s
 			}
-			for _, what := range o.changesSince(newObject(was)) {
+			for _, what := range o.changesSince(newObject(oldElement)) {
 				note(o, what)
 			}
 		}
 	}
-	for _, id := range old.order {
-		if now.byID[id] == nil {
-			o := newObject(old.byID[id])
-			_, cleared := o.relocation()
-			note(o, cmp.Or(cleared, "deleted "+o.title()))
+	for _, id := range oldIndex.order {
+		if newIndex.byID[id] == nil {
+			o := newObject(oldIndex.byID[id])
+			_, clearPhrase := o.relocation()
+			note(o, cmp.Or(clearPhrase, "deleted "+o.title()))
 		}
 	}
 }
@@ -60,25 +59,27 @@ func abbreviate(n int, words []string) []string {
 
 // addConfigChange adds one event that names the user and all changes that a log entry has made to the configuration.
 func (s *builder) addConfigChange(e command.Entry, before, after *cib.Element) {
-	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
-	var did []string
+	event := api.HistoryEvent{Kind: api.EventChange, User: e.User}
+	var phrases []string
 	differences(before, after, func(string) bool { return true }, func(o *object, what string) {
-		did = append(did, what)
-		h.Nodes, h.Resources, h.Objects = append(h.Nodes, o.nodes...), append(h.Resources, o.resources...), append(h.Objects, o.ids...)
+		phrases = append(phrases, what)
+		event.Nodes = append(event.Nodes, o.nodes...)
+		event.Resources = append(event.Resources, o.resources...)
+		event.Objects = append(event.Objects, o.ids...)
 	})
-	if did == nil {
+	if phrases == nil {
 		return
 	}
-	did = abbreviate(maxNamed, did)
-	for _, names := range []*[]string{&h.Nodes, &h.Resources, &h.Objects} {
+	phrases = abbreviate(maxNamed, phrases)
+	for _, names := range []*[]string{&event.Nodes, &event.Resources, &event.Objects} {
 		slices.Sort(*names)
 		*names = slices.Compact(*names)
 	}
 	who := requester(e)
 	if !requestedByUser(e) {
-		who, h.User = "The cluster itself", ""
+		who, event.User = "The cluster itself", ""
 	}
-	s.add(h, "%s %s", who, strings.Join(did, ", "))
+	s.add(event, "%s %s", who, strings.Join(phrases, ", "))
 }
 
 // objectIndex holds the elements of a configuration that have an ID of their own. order lists the IDs in document order.
@@ -121,7 +122,6 @@ type setting struct {
 	id     string
 }
 
-// newObject flattens a configuration element.
 func newObject(e *cib.Element) *object {
 	o := &object{Element: e, settings: map[string]setting{}}
 	switch e.Name() {
@@ -143,7 +143,7 @@ func newObject(e *cib.Element) *object {
 		}
 		o.settings[a.Name] = setting{value: a.Value}
 	}
-	if model.ByHand(e) && o.nodes == nil && model.NodeOf(e) != "" { // with a lifetime, the node is in a rule
+	if model.ByHand(e) && o.nodes == nil && model.NodeOf(e) != "" { // a move or ban with an expiry names its node in a rule
 		o.nodes = []string{model.NodeOf(e)}
 	}
 	o.read(e, e.Name() == "cluster_property_set" || e.Name() == "node")
@@ -174,11 +174,11 @@ func (o *object) read(e *cib.Element, public bool) {
 
 // changesSince returns a phrase for each changed setting. Settings that are not public are named without their values.
 func (o *object) changesSince(was *object) (out []string) {
-	before, _ := was.relocation()
-	if made, _ := o.relocation(); made != "" && made != before {
-		return []string{made}
+	oldPhrase, _ := was.relocation()
+	if movePhrase, _ := o.relocation(); movePhrase != "" && movePhrase != oldPhrase {
+		return []string{movePhrase}
 	}
-	var others []string
+	var unquoted []string
 	for _, name := range slices.Sorted(maps.Keys(o.settings)) {
 		s, old := o.settings[name], was.settings[name]
 		switch {
@@ -187,7 +187,7 @@ func (o *object) changesSince(was *object) (out []string) {
 			o.ids = append(o.ids, s.id)
 			out = append(out, cmp.Or(o.commandPhrase(name, s.value), fmt.Sprintf("set %s%s to %q", name, o.ofSuffix(), s.value)))
 		default:
-			others = append(others, name)
+			unquoted = append(unquoted, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(was.settings)) {
@@ -195,8 +195,8 @@ func (o *object) changesSince(was *object) (out []string) {
 			out = append(out, fmt.Sprintf("removed %s%s", name, o.ofSuffix()))
 		}
 	}
-	if others != nil {
-		out = append(out, fmt.Sprintf("changed %s%s", strings.Join(others, ", "), o.ofSuffix()))
+	if unquoted != nil {
+		out = append(out, fmt.Sprintf("changed %s%s", strings.Join(unquoted, ", "), o.ofSuffix()))
 	}
 	return out
 }

@@ -23,14 +23,15 @@ func Cleaned(e command.Entry, done []api.ResourceOnNode) command.Told {
 			t.Resources = append(t.Resources, d.Resource)
 		}
 	}
-	what, of := " refreshed the state of ", "all resources"
+	verb, object := " refreshed the state of ", "all resources"
 	if e.Cleanup.FailedOnly || e.Cleanup.FailuresOnly {
-		what = " cleaned up the failures of "
+		verb = " cleaned up the failures of "
 	}
 	if t.Resources != nil {
-		of = strings.Join(abbreviate(maxNamed, t.Resources), ", ")
+		object = strings.Join(abbreviate(maxNamed, t.Resources), ", ")
 	}
-	if t.Text = requester(e) + what + of; e.Cleanup.Node != "" {
+	t.Text = requester(e) + verb + object
+	if e.Cleanup.Node != "" {
 		t.Text += " on node " + e.Cleanup.Node
 	}
 	return t

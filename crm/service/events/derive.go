@@ -1,7 +1,7 @@
 // Package events records the cluster's history as sentences, for "crm history events".
 //
-// [Of] derives the events of one entry of the replicated log. It is pure, so all nodes get the same events.
-// [Recorder] calls it for each entry, and keeps the newest events in a [Journal]. DESIGN.md has the reasons.
+// [Of] derives the events of one entry of the replicated log. It is pure, so all nodes get the same events. [Recorder] calls it
+// for each entry, and keeps the newest events in a [Journal].
 //
 // An event never contains a secret or the value of a parameter, and nothing waits for an event to be recorded.
 package events
@@ -25,7 +25,7 @@ import (
 // Of returns the events of one applied log entry. It turns a panic into an event, because the panic would otherwise crash
 // every node that applies the entry.
 func Of(a Applied) (out []api.HistoryEvent) {
-	s := builder{at: a.Entry.Time.UTC(), cib: a.After, branch: a.Base > 0}
+	s := builder{at: a.Entry.Time.UTC(), cib: a.After, private: a.Base > 0}
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			s.add(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the replicated log cannot be described, because of a bug in Systole: %v", a.Index, panicked)
@@ -33,7 +33,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 		for i := range s.out {
 			switch {
 			case s.out[i].ID != "": // it already has an ID from Recorder.Note
-			case a.Base > 0: // the log will have other entries at that index
+			case a.Base > 0: // the entry is private (see builder.private), so the shared log will reuse its index
 				s.out[i].ID = offLogID(a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i)
 			default:
 				s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
@@ -43,7 +43,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 		out = s.out
 	}()
 	s.read(a.Entry, a.Before, a.After)
-	return nil
+	return nil // the deferred function sets the result
 }
 
 // builder collects the events of one log entry.
@@ -52,7 +52,8 @@ type builder struct {
 	cib *cib.CIB  // the CIB after the entry
 	out []api.HistoryEvent
 
-	branch bool // the entry is from a disconnected node of a pair, which is only its own DC
+	// private is true if a node of a split two-node cluster has applied the entry only to its private copy of the CIB.
+	private bool
 }
 
 // read adds the events that follow from the change of the CIB, and those that the entry itself carries.
@@ -67,7 +68,7 @@ func (s *builder) read(e command.Entry, before, after *cib.CIB) {
 			s.addConfigChange(e, before.Configuration(), after.Configuration())
 		}
 	}
-	reports := e.Told
+	reports := e.Told // the events that the proposing node has attached to the entry
 	if c := e.Cleanup; c != nil && requestedByUser(e) && e.Client != CleanupStep {
 		reports = append(slices.Clip(reports), Cleaned(e, []api.ResourceOnNode{{Resource: c.Resource, Node: c.Node}}))
 	}
@@ -90,10 +91,9 @@ func (s *builder) add(e api.HistoryEvent, format string, args ...any) {
 	s.out = append(s.out, e)
 }
 
-// addDCChange adds an event if another node has become the DC.
 func (s *builder) addDCChange(before, after *cib.CIB) {
 	id := after.Root().Get("dc-uuid")
-	if s.branch || id == "" || id == before.Root().Get("dc-uuid") {
+	if s.private || id == "" || id == before.Root().Get("dc-uuid") {
 		return
 	}
 	for n := range after.Section("nodes").Each("node") {
@@ -134,7 +134,7 @@ func (s *builder) addStatusEvent(a alerts.Event) {
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
 		e.Action = resources.Action(a.Task)
 		code := resources.Code(a.RC)
-		degraded := code != code.Plain()
+		degraded := code != code.Plain() // the resource works, but its agent warns of something
 		failed := a.Failed() && !degraded && a.Status != resources.StatusCancelled
 		e.MonitorFailed = failed && a.Interval > 0
 		e.ActionFailed = failed && a.Interval == 0 && e.Action != resources.ActionMonitor
@@ -163,7 +163,7 @@ func (s *builder) awaitedProof(node string) string {
 	switch r := command.RecordOf(s.cib, node); {
 	case !r.Unproven:
 		return ""
-	case s.branch: // a pair may take over without proof, and says so in its own report
+	case s.private: // a node of a split pair may take over without proof, and reports that in a separate event
 		return ""
 	case r.ProofBy.IsZero():
 		return "Its resources cannot start elsewhere until the node returns or an administrator confirms that the node is off"
@@ -173,9 +173,9 @@ func (s *builder) awaitedProof(node string) string {
 
 // isInternalAttribute reports whether an attribute is bookkeeping of the cluster or an agent, which changes too often to list.
 func isInternalAttribute(attribute string) bool {
-	return model.IsFailureAttr(attribute) || slices.Contains([]string{"shutdown", "probe_complete"}, attribute) || slices.ContainsFunc(
-		[]string{"master-", "promotion-", "#"},
-		func(prefix string) bool { return strings.HasPrefix(attribute, prefix) })
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(attribute, prefix) }
+	return model.IsFailureAttr(attribute) || attribute == "shutdown" || attribute == "probe_complete" ||
+		slices.ContainsFunc([]string{"master-", "promotion-", "#"}, hasPrefix)
 }
 
 // successPhrases describe the operations that are worth an event when they succeed.
@@ -214,14 +214,16 @@ func foundRunning(a alerts.Event) bool {
 }
 
 // runsTwice reports whether the resource that a probe has found (for a clone, its promoted role) is also active on another
-// node. If not, the finding is the normal result of a cleanup, or of a pair's reconnection.
+// node. If not, the finding is harmless: probes also run after a cleanup, and after the nodes of a pair have reconnected.
 func (s *builder) runsTwice(a alerts.Event) bool {
 	for r := range command.Records(s.cib) {
 		last := r.History(a.Resource).Last()
-		if r.Name == a.Node || !last.Exists() || last.Stopped() || last.Pending() && last.Action() == resources.ActionMonitor {
+		probing := last.Exists() && last.Pending() && last.Action() == resources.ActionMonitor
+		if r.Name == a.Node || !last.Exists() || last.Stopped() || probing {
 			continue
 		}
-		if last.Promoted() && a.RC == int(resources.RunningPromoted) || !s.cloned(a.Resource) {
+		promotedTwice := last.Promoted() && a.RC == int(resources.RunningPromoted)
+		if promotedTwice || !s.cloned(a.Resource) {
 			return true
 		}
 	}

@@ -24,25 +24,25 @@ func (f File) Load() (out []api.HistoryEvent, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	torn := 0
+	damaged := 0
 	for line := range bytes.Lines(b) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
 		var e api.HistoryEvent
 		if json.Unmarshal(line, &e) != nil || e.ID == "" {
-			torn++
+			damaged++
 			continue
 		}
 		out = append(out, e)
 	}
-	if torn > 1 {
-		err = errors.Join(err, fmt.Errorf("%s: %d lines are damaged", f, torn))
+	if damaged > 1 {
+		err = errors.Join(err, fmt.Errorf("%s: %d lines are damaged", f, damaged))
 	}
 	return out, err
 }
 
-// Append adds lines. It begins with a line break, which ends a torn line.
+// Append adds lines. It first writes a line break, in case a crash has left the last line incomplete.
 func (f File) Append(events []api.HistoryEvent) error {
 	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
 		return err

@@ -7,10 +7,10 @@ import (
 	"systole/crm/api"
 )
 
-// Bounds of what is kept: weeks of a cluster that works, and some hours of one in which something fails all the time.
+// Limits of the journal. They cover weeks of a healthy cluster, and some hours of one in which something fails all the time.
 const (
 	maxEvents = 20_000
-	maxBytes  = 8 << 20 // of sentences and names
+	maxBytes  = 8 << 20 // as estimated by size
 )
 
 // Journal keeps the newest events in the order of the log. It is safe for concurrent use.
@@ -24,7 +24,8 @@ type Journal struct {
 // NewJournal returns an empty Journal.
 func NewJournal() *Journal { return &Journal{more: make(chan struct{})} }
 
-// add inserts events in ID order, and returns the new ones. late is true if any of them was not appended at the end.
+// add inserts events in ID order, drops the oldest beyond the limits, and returns the new events. late is true if one of them
+// was inserted before the end.
 func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -57,7 +58,7 @@ func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late
 func size(e api.HistoryEvent) int {
 	n := len(e.ID) + len(e.Text) + len(e.User) + len(e.Attribute) + 100 // the rest of an event
 	if e.Problem != nil {
-		n *= 3 // it has the same words and names
+		n *= 3 // the problem repeats the event's text and names
 	}
 	for _, names := range [][]string{e.Nodes, e.Resources, e.Objects, e.Affected} {
 		for _, name := range names {
@@ -74,7 +75,9 @@ func (j *Journal) List(q api.EventQuery, resources []string) ([]api.HistoryEvent
 	defer j.mu.Unlock()
 	var out []api.HistoryEvent
 	for _, e := range slices.Backward(j.events) {
-		if q.After != "" && api.CompareEvents(e.ID, q.After) <= 0 || q.Last > 0 && len(out) == q.Last {
+		tooOld := q.After != "" && api.CompareEvents(e.ID, q.After) <= 0
+		enough := q.Last > 0 && len(out) == q.Last
+		if tooOld || enough {
 			break
 		}
 		if matches(q, resources, e) {

@@ -8,7 +8,7 @@ import (
 
 // This file loads the stored events on first use, so that a restarted daemon does not delay its first heartbeat.
 
-// journal returns the journal with the stored events in it.
+// journal returns the journal. The first call loads the stored events, and concurrent calls wait for that.
 func (r *Recorder) journal() *Journal {
 	if r.loading.CompareAndSwap(false, true) {
 		r.load()
@@ -29,16 +29,16 @@ func (r *Recorder) load() {
 	r.add(old)
 }
 
-// List is [Journal.List], with the stored events.
+// List loads the stored events if necessary, and calls [Journal.List].
 func (r *Recorder) List(q api.EventQuery, resources []string) ([]api.HistoryEvent, <-chan struct{}) {
 	return r.journal().List(q, resources)
 }
 
-// Newest is [Journal.Newest], with the stored events.
+// Newest loads the stored events if necessary, and calls [Journal.Newest].
 func (r *Recorder) Newest() string { return r.journal().Newest() }
 
-// Unresolved is [Journal.Unresolved], with the stored events.
+// Unresolved loads the stored events if necessary, and calls [Journal.Unresolved].
 func (r *Recorder) Unresolved() []command.Told { return r.journal().Unresolved() }
 
-// OpenProblems is [Journal.OpenProblems], with the stored events.
+// OpenProblems loads the stored events if necessary, and calls [Journal.OpenProblems].
 func (r *Recorder) OpenProblems() []problem.Problem { return r.journal().OpenProblems() }

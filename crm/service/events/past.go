@@ -10,7 +10,7 @@ import (
 
 // This file counts recurring faults for "crm health". The CIB cannot: it has only the last fencing, and undated fail counts.
 
-// Past counts the recent failures, fencings and hiccups (losses of contact that ended within the ride-out).
+// Past counts the recent failures, fencings and hiccups. A hiccup is a loss of contact that ended before the cluster reacted.
 func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -28,12 +28,12 @@ func (j *Journal) Past(now time.Time) *health.Past {
 			for _, node := range e.Nodes {
 				past.Hiccups[node]++
 			}
-		case len(e.Nodes) != 1:
+		case len(e.Nodes) != 1: // the remaining cases count events about exactly one node
 		case e.Left:
 			past.Shutdowns[e.Nodes[0]] = e.Time
 		case e.Automatic && now.Sub(e.Time) < health.FencingsWithin:
 			past.Fencings[e.Nodes[0]]++
-		case len(e.Resources) != 1 || now.Sub(e.Time) >= health.FailuresWithin:
+		case len(e.Resources) != 1 || now.Sub(e.Time) >= health.FailuresWithin: // not a recent event about one resource
 		case e.MonitorFailed:
 			past.Failures[siteOf(e)]++
 		case e.ActionFailed:

@@ -11,8 +11,8 @@ import (
 // This file describes everyday changes by what the user asked for, instead of how the CIB stores them.
 
 // relocation returns the phrases for creating and for deleting the constraint of a move or ban; "" for any other object.
-func (o *object) relocation() (made, cleared string) {
-	if !model.ByHand(o.Element) {
+func (o *object) relocation() (createdPhrase, deletedPhrase string) {
+	if !model.ByHand(o.Element) { // not a constraint of "crm resource move" or "ban"
 		return "", ""
 	}
 	what, node := o.Get("rsc"), model.NodeOf(o.Element)

@@ -13,7 +13,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file stores the announcements of problems as events, also while the replicated log accepts no writes.
+// This file records as events that a problem (an item of "crm health") has opened or ended, even while the log accepts no writes.
 
 // Announcement returns the event that reports that a problem has opened, worsened or ended.
 func Announcement(p problem.Problem, now time.Time) command.Told {
@@ -21,8 +21,8 @@ func Announcement(p problem.Problem, now time.Time) command.Told {
 	return command.Told{Kind: string(api.EventProblem), Time: now, Warning: !p.Over(), Text: p.String(), Nodes: p.Nodes, Resources: p.Resources, Problem: &p}
 }
 
-// KindHiccup is the kind under which a node reports a brief loss of contact. Earlier releases would drop an entry with a
-// new field.
+// KindHiccup is the kind under which a node reports a brief loss of contact. It is a kind, and not a field of the report, because
+// earlier releases would drop a log entry with an unknown field.
 const KindHiccup = "hiccup"
 
 // fromReport converts an event that a node has reported through the log to a history event.
@@ -44,7 +44,7 @@ func (r *Recorder) Note(reports []command.Told) []command.Told {
 	var noted []api.HistoryEvent
 	reports = slices.Clone(reports)
 	for i := range reports {
-		reports[i].ID = offLogID(cmp.Or(index, "1"), reports[i].Time.UnixMicro(), i)
+		reports[i].ID = offLogID(cmp.Or(index, "1"), reports[i].Time.UnixMicro(), i) // index is "" in an empty journal
 		noted = append(noted, fromReport(reports[i]))
 		r.log.Log(context.Background(), levelOf(noted[i]), noted[i].Text, "event", noted[i].ID)
 	}
@@ -67,7 +67,8 @@ func (j *Journal) Unresolved() (open []command.Told) {
 		if e.Problem == nil || seen[e.Problem.ID()] {
 			continue
 		}
-		if seen[e.Problem.ID()] = true; !e.Problem.Over() {
+		seen[e.Problem.ID()] = true
+		if !e.Problem.Over() {
 			t := Announcement(*e.Problem, e.Time)
 			t.ID = e.ID
 			open = append(open, t)
@@ -93,10 +94,12 @@ func (r *Recorder) Departed() (nodes []string) {
 	seen := map[string]bool{}
 	for i := len(j.events) - 1; i >= 0; i-- {
 		e := &j.events[i]
-		if e.Kind != api.EventNode && e.Kind != api.EventFencing || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
+		isAboutNode := e.Kind == api.EventNode || e.Kind == api.EventFencing
+		if !isAboutNode || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
 			continue
 		}
-		if seen[e.Nodes[0]] = true; e.Left {
+		seen[e.Nodes[0]] = true
+		if e.Left {
 			nodes = append(nodes, e.Nodes[0])
 		}
 	}

@@ -18,7 +18,7 @@ type Applied struct {
 	Index         uint64
 	Entry         command.Entry
 	Before, After *cib.CIB
-	// Base is 0, unless a disconnected node of a pair has applied the entry only locally. Then it is the last shared index.
+	// Base is normally 0. If a node of a split two-node cluster has applied the entry only locally, it is the last shared index.
 	Base uint64
 }
 
@@ -32,19 +32,19 @@ type Recorder struct {
 	storage Storage
 	log     *slog.Logger
 
-	loading atomic.Bool // see load.go
-	loaded  chan struct{}
+	loading atomic.Bool   // a goroutine has begun to load the stored events
+	loaded  chan struct{} // closed when the stored events are loaded
 
 	work  sync.Mutex // serializes the processing of entries
 	mu    sync.Mutex // guards inbox
 	inbox []Applied
 	wake  chan struct{}
 
-	began  time.Time // older events are replayed, and not logged again
-	last   *cib.CIB  // the CIB after the last processed entry
-	missed chan string
-	grown  int  // bytes appended since the file was rewritten
-	failed bool // the last write has failed, and that was logged
+	began  time.Time   // when the Recorder was created; older events are replays, and are not logged again
+	last   *cib.CIB    // the CIB after the last processed entry
+	missed chan string // see Missed
+	grown  int         // bytes appended since the file was rewritten
+	failed bool        // the last write has failed, and that was logged
 }
 
 // Storage keeps a journal across a restart of the daemon.
@@ -85,7 +85,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-// CatchUp records everything that was seen before the call.
+// CatchUp records all entries that were passed to Observe before the call.
 func (r *Recorder) CatchUp() {
 	r.journal()
 	r.work.Lock()
@@ -96,7 +96,7 @@ func (r *Recorder) CatchUp() {
 	r.mu.Unlock()
 	var found []api.HistoryEvent
 	for _, a := range inbox {
-		if a.Before != r.last { // the daemon has begun, or a snapshot took the place of entries
+		if a.Before != r.last { // a gap: the daemon has just started, or a Raft snapshot has replaced some entries
 			select {
 			case r.missed <- r.Newest():
 			default: // an earlier gap is still pending, and its fetch covers this one
@@ -149,9 +149,10 @@ func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 		r.grown += size(e)
 	}
 	var err error
-	if late || r.grown > maxBytes {
+	if late || r.grown > maxBytes { // the file must stay sorted and bounded, so rewrite it
 		all, _ := r.List(api.EventQuery{}, nil)
-		err, r.grown = r.storage.Replace(all), 0
+		err = r.storage.Replace(all)
+		r.grown = 0
 	} else {
 		err = r.storage.Append(fresh)
 	}

@@ -11,7 +11,7 @@ import (
 
 // addWithUser calls [builder.addStatusEvent], and names the user in the new events if a user has caused the change.
 func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) {
-	first := len(s.out)
+	firstNew := len(s.out)
 	s.addStatusEvent(a)
 	user, suffix := "", ""
 	switch {
@@ -19,13 +19,14 @@ func (s *builder) addWithUser(e command.Entry, a alerts.Event, before *cib.CIB) 
 		user = fencedFor(command.RecordOf(before, a.Node), command.RecordOf(s.cib, a.Node))
 		suffix = " (" + user + ")"
 	case !requestedByUser(e): // there is no user to name
-	case a.Kind == alerts.Attribute && len(s.out) == first && byHand(e, a): // addStatusEvent has skipped it as internal
+	case a.Kind == alerts.Attribute && len(s.out) == firstNew && byHand(e, a):
+		// addStatusEvent omits internal attributes, but a user's change to one is worth an event.
 		s.add(api.HistoryEvent{Kind: api.EventAttribute, Nodes: []string{a.Node}, Attribute: a.Attribute}, "%s", a.Text())
 		fallthrough
 	case a.Kind == alerts.Attribute, a.Task == "asyncmon": // asyncmon is a failure that a user has declared
 		user, suffix = e.User, ", by "+requester(e)
 	}
-	for i := first; i < len(s.out) && user != ""; i++ {
+	for i := firstNew; i < len(s.out) && user != ""; i++ {
 		s.out[i].User = user
 		s.out[i].Text += suffix
 	}
@@ -36,9 +37,9 @@ func byHand(e command.Entry, a alerts.Event) bool {
 	return e.User != "root" && (e.Kind == command.KindAttrs || e.Kind == command.KindCIB) && a.Attribute != command.AttrTerminateBy
 }
 
-// fencedFor returns the user who had a node fenced, or confirmed that it is off; "" if nobody did.
+// fencedFor returns the user who had a node fenced, or confirmed that it is off, given its record before and after; "" if nobody did.
 func fencedFor(was, is command.NodeRecord) string {
-	if by := strings.Split(is.Fenced.By, " "); len(by) == 3 && by[1] != "systoled" {
+	if by := strings.Split(is.Fenced.By, " "); len(by) == 3 && by[1] != "systoled" { // By is "ACTION CLIENT ORIGIN"
 		return by[1]
 	}
 	if cib.True(was.Attribute("terminate")) {

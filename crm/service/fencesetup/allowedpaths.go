@@ -11,7 +11,7 @@ import (
 	"systole/crm/effective"
 )
 
-// This file restricts remote reads and writes to the files that a fencing setup needs. A request supplies only the path.
+// This file restricts remote reads and writes to the files that a fencing setup needs. It never trusts a request's path.
 
 var usualFile = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
@@ -43,7 +43,7 @@ func (s *Server) checkPath(ctx context.Context, path string) error {
 	return fmt.Errorf("%q is not a file of the fencing setup, which uses only %s, /etc/modules-load.d and DRBD's resource files", path, conf.Path)
 }
 
-// findMirrorFiles asks drbdadm where the cluster's mirrors are defined.
+// findMirrorFiles asks drbdadm which files define the cluster's DRBD resources, and adds those files to s.mirrorFiles.
 func (s *Server) findMirrorFiles(ctx context.Context) {
 	if s.CIB == nil {
 		return
@@ -55,8 +55,8 @@ func (s *Server) findMirrorFiles(ctx context.Context) {
 		}
 		name, config := mirrorOf(view.Params(r, nil))
 		output, _ := run(ctx, Script{"mirror-show", []string{config, name}}) // the setup runs it too, and reports a failure
-		here, _ := parseSide(output)
-		if place := definedAt().FindStringSubmatch(here.own); place != nil {
+		drbdConfig, _ := parseSide(output)
+		if place := definedAt().FindStringSubmatch(drbdConfig.own); place != nil {
 			s.mirrorFiles.Store(place[1], true)
 		}
 	}

@@ -11,13 +11,12 @@ import (
 	"systole/crm/service/secret"
 )
 
-// This file executes a plan: it prepares the machines, tests the devices, sets DRBD's policy, stores the passwords, and
-// commits the configuration. After a failure it undoes the steps in reverse order.
+// This file executes the plan of a fencing setup: it prepares the machines, tests the devices, sets DRBD's policy, stores the
+// passwords, and commits the configuration. After a failure it undoes the steps in reverse order.
 
 // ErrUncertain is the error of a commit that may have taken place.
 var ErrUncertain = errors.New("it is not known whether fencing is on; run the command again")
 
-// applyRun is one run of [Plan.Apply].
 type applyRun struct {
 	*Plan
 	undos []undo
@@ -34,7 +33,7 @@ func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) er
 	for _, stage := range []func(context.Context) error{a.prepare, p.test, a.setPolicies, a.storePasswords, commit} {
 		err := stage(ctx)
 		if errors.Is(err, ErrUncertain) {
-			return err
+			return err // nothing is undone, because fencing may now depend on the steps
 		}
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, a.undoAll(context.WithoutCancel(ctx)))
@@ -55,7 +54,7 @@ func (a *applyRun) prepare(ctx context.Context) error {
 
 func (a *applyRun) setPolicies(ctx context.Context) error { return a.runSteps(ctx, a.policies) }
 
-// runSteps runs the steps, and records how to undo each. A step finishes even after Ctrl-C, so that its undo cannot overtake it.
+// runSteps runs the steps, and records how to undo each. Ctrl-C does not cancel a running step, which could then race with its undo.
 func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
 	for _, s := range steps {
 		if ctx.Err() != nil {
@@ -134,12 +133,12 @@ func (a *applyRun) storePasswords(ctx context.Context) error {
 			_, err := a.Secrets.Set(ctx, secret.Change{Key: d.passwordKey(), Value: d.stored, Delete: len(d.stored) == 0})
 			return err
 		}})
-		spread, err := a.Secrets.Set(context.WithoutCancel(ctx), secret.Change{Key: d.passwordKey(), Value: d.password})
+		result, err := a.Secrets.Set(context.WithoutCancel(ctx), secret.Change{Key: d.passwordKey(), Value: d.password})
 		if err != nil {
 			return err
 		}
-		if len(spread.Late) > 0 {
-			return fmt.Errorf("%s did not receive the password; crm cluster status shows whether it is online", spread.Late[0])
+		if len(result.Late) > 0 {
+			return fmt.Errorf("%s did not receive the password; crm cluster status shows whether it is online", result.Late[0])
 		}
 	}
 	return nil
@@ -147,15 +146,15 @@ func (a *applyRun) storePasswords(ctx context.Context) error {
 
 // undoAll undoes the recorded steps, last first, and returns a message that describes the resulting state.
 func (a *applyRun) undoAll(ctx context.Context) string {
-	left := ""
+	failures := ""
 	for _, u := range slices.Backward(a.undos) {
 		if err := u.run(ctx); err != nil {
-			left += fmt.Sprintf("could not undo %q: %v\n", u.what, err)
+			failures += fmt.Sprintf("could not undo %q: %v\n", u.what, err)
 		}
 	}
 	switch {
-	case left != "":
-		return left + "the configuration is unchanged; fix these errors, and run the command again"
+	case failures != "":
+		return failures + "the configuration is unchanged; fix these errors, and run the command again"
 	case a.undos != nil:
 		return "all steps were undone, so nothing was changed"
 	}

@@ -19,7 +19,7 @@ import (
 	"systole/resources"
 )
 
-// This file defines the fence devices, and tests them.
+// This file plans the fence devices of a setup, writes them into the configuration, and tests them without fencing anything.
 
 // Device is a fence device as it will be configured.
 type Device struct {
@@ -35,7 +35,7 @@ func (d Device) hasNewPassword() bool { return !bytes.Equal(d.password, d.stored
 
 func (d Device) passwordKey() secret.Key { return secret.Key{Resource: d.ID, Parameter: "password"} }
 
-// planDevices defines the devices, and asks the user for missing settings, passwords and plugs.
+// planDevices defines the devices. It asks the user for missing settings, passwords and plugs (a node's name on a hypervisor).
 func (p *Plan) planDevices(ctx context.Context) error {
 	if p.Kind.agent == "" {
 		return p.checkNames(nil)
@@ -127,7 +127,7 @@ func (p *Plan) checkConfigured() error {
 	return nil
 }
 
-// askForPasswords asks once for each login.
+// askForPasswords asks for each login's password once, even if several devices share the login. An empty answer keeps the stored one.
 func (p *Plan) askForPasswords(ctx context.Context) error {
 	typed := map[string]cluster.Secret{}
 	for i := range p.Devices {
@@ -147,7 +147,8 @@ func (p *Plan) askForPasswords(ctx context.Context) error {
 				return err
 			}
 		}
-		if d.password = typed[login]; len(d.password) == 0 {
+		d.password = typed[login]
+		if len(d.password) == 0 {
 			d.password = d.stored
 		}
 		if len(d.password) == 0 {
@@ -160,16 +161,16 @@ func (p *Plan) askForPasswords(ctx context.Context) error {
 
 // checkDistinct refuses two nodes that map to the same machine: fencing one of them would succeed, and leave it running.
 func (p *Plan) checkDistinct() error {
-	differing := "ip"
+	identifyingParam := "ip"
 	if p.Kind.listsMachines {
-		differing = "plug"
+		identifyingParam = "plug"
 	}
 	owners := map[[5]string]string{}
 	for _, d := range p.Devices {
-		machine := [5]string{d.params[differing], d.params["ip"], d.params["ipport"], d.params["target"], d.params["systems_uri"]}
+		machine := [5]string{d.params[identifyingParam], d.params["ip"], d.params["ipport"], d.params["target"], d.params["systems_uri"]}
 		if other, taken := owners[machine]; taken {
 			return exit.Errorf(exit.Usage, "%s and %s would be the same machine on the device; give each its own, as in %[2]s.%s=VALUE",
-				other, d.targets[0], differing)
+				other, d.targets[0], identifyingParam)
 		}
 		owners[machine] = d.targets[0]
 	}
@@ -198,8 +199,8 @@ func (p *Plan) Define(draft *clitext.Draft) error {
 	return nil
 }
 
-// test asks each device about its nodes, from every node that may use it. It stops at the first failure, because many devices lock
-// an account after a few.
+// test queries each device for the power status of its targets, from every node that may use the device. It stops at the first
+// failure, because many devices lock an account after a few failed logins.
 func (p *Plan) test(ctx context.Context) error {
 	if p.ownTest != nil {
 		return p.ownTest(ctx)
@@ -227,7 +228,7 @@ func (p *Plan) test(ctx context.Context) error {
 	return nil
 }
 
-// warnIfSlow warns if the duration of a status query suggests that a pair's device fences too slowly.
+// warnIfSlow warns if the duration of a status query suggests that the device is too slow for a two-node cluster.
 func (p *Plan) warnIfSlow(target string, status time.Duration) {
 	warning := fencing.TooSlow(p.view, target, fencing.Device{Agent: p.Kind.agent}.EstimateOff(status))
 	if warning != "" && p.Voters <= 2 {

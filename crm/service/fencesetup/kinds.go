@@ -1,5 +1,5 @@
-// Package fencesetup turns fencing on in a running cluster, for "crm cluster fencing setup". [Make] plans, and [Plan.Apply] changes
-// the machines and the secrets, or puts them back. [Server] is the daemon's part. Nothing here ever fences a node.
+// Package fencesetup turns fencing on in a running cluster, for "crm cluster fencing setup". [Make] plans the changes. [Plan.Apply]
+// makes them, and undoes them after a failure. [Server] is the daemon's part. Nothing here ever fences a node.
 package fencesetup
 
 import (
@@ -14,7 +14,7 @@ import (
 type Kind struct {
 	Name string
 
-	agent     string // "" if there is no device
+	agent     string // the fence agent; "" if the method needs no device
 	packages  string // the Debian packages to install
 	needs     []requiredSetting
 	defaults  map[string]string // the values of settings that the user omits
@@ -31,7 +31,6 @@ type Kind struct {
 	prepare func(*Plan, context.Context) error
 }
 
-// requiredSetting is a setting without a default.
 type requiredSetting struct {
 	name, meaning string
 	perNode       bool // the user is asked once for each node
@@ -75,7 +74,7 @@ var Kinds = []Kind{
 	{
 		Name: "sbd", agent: resources.FenceSBD, packages: "fence-agents sbd", sharedID: "fence-sbd", setupOnly: []string{"disks", "timeout"}, prepare: (*Plan).prepareSBD,
 		needs: []requiredSetting{{"disks", "one or three blank shared disks, separated by commas", false}},
-		meta:  "failure-timeout=60s", // it has no account that retries could lock
+		meta:  "failure-timeout=60s", // failures may expire, because sbd has no account that retries could lock
 	},
 	{
 		Name: "witness", setupOnly: []string{"watchdog"}, prepare: (*Plan).prepareWatchdogs,

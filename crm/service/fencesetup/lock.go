@@ -40,8 +40,8 @@ func (l *lock) claim(_ context.Context, c lockRequest) (granted bool, _ error) {
 	return true, nil
 }
 
-// Lock acquires the locks of all nodes, and renews them until release is called. One lock would not do, because a daemon
-// forgets its lock when it reloads. For the same reason, errors during the wait are retried. waiting is called if it must wait.
+// Lock acquires the locks of all nodes, and renews them until release is called. It calls waiting once if another setup holds them.
+// A setup may reload a daemon, which then forgets its lock. That is why all nodes are locked, and errors during the wait are retried.
 func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (release func(), _ error) {
 	mine := lockRequest{Holder: rand.Text()}
 	granted, err := c.claimAll(ctx, nodes, mine)
@@ -66,7 +66,7 @@ func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (relea
 		for wake.Sleep(holding, time.Second) {
 			c.sendToAll(ctx, nodes, mine)
 		}
-		c.sendToAll(ctx, nodes, lockRequest{mine.Holder, true})
+		c.sendToAll(ctx, nodes, lockRequest{Holder: mine.Holder, Release: true})
 	})
 	return func() {
 		stop()
@@ -78,14 +78,14 @@ func (c Client) Lock(ctx context.Context, nodes []string, waiting func()) (relea
 func (c Client) claimAll(ctx context.Context, nodes []string, mine lockRequest) (granted bool, _ error) {
 	for i, node := range nodes {
 		if granted, err := request[bool](ctx, c, node, "lock", mine); !granted {
-			c.sendToAll(ctx, nodes[:i], lockRequest{mine.Holder, true})
+			c.sendToAll(ctx, nodes[:i], lockRequest{Holder: mine.Holder, Release: true})
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// sendToAll renews or releases the locks. A renewal that fails is repeated, and a lock that is not released expires.
+// sendToAll renews or releases the locks. It ignores errors: renewals are repeated, and a lock that is not released expires.
 func (c Client) sendToAll(ctx context.Context, nodes []string, mine lockRequest) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL/3)
 	defer cancel()

@@ -41,7 +41,7 @@ type Question struct {
 	Params         map[string]string
 	Password       cluster.Secret
 	Action, Target string
-	Boot           uint64 // of the target, for sbd
+	Boot           uint64 // identifies the target's current boot, for sbd
 }
 
 // Answer is the result of a Question.
@@ -72,7 +72,7 @@ func ScriptText(name string) (string, error) {
 const (
 	deviceTimeout = 40 * time.Second // enough for a slow BMC
 	scriptTimeout = 2 * time.Minute
-	statusOff     = 2 // in the fence agent API
+	statusOff     = 2 // the exit status by which a fence agent reports that its target is off
 )
 
 // ask runs a read-only action of a fence agent on this machine.
@@ -170,7 +170,7 @@ func run(ctx context.Context, s Script) (string, error) {
 	case exit.Killed:
 		return "", fmt.Errorf("%s did not finish within %v", s.Name, scriptTimeout)
 	case exit.Code != 0:
-		exit.Stdout = nil // it may have DRBD's shared secret
+		exit.Stdout = nil // keep it out of the error, because it may contain DRBD's shared secret
 		return "", errors.New(cmp.Or(exit.Text(), s.Name+" has failed"))
 	}
 	return strings.TrimSpace(string(exit.Stdout)), nil

@@ -12,16 +12,16 @@ import (
 	"systole/crm/exit"
 )
 
-// This file plans the fencing policy of DRBD resources ("mirrors"). With fencing, the peer may take over at any moment, so
-// a node must not acknowledge writes that only it has. DRBD's configuration contains a secret: never quote it in a message.
+// This file plans the fencing policy of DRBD resources ("mirrors"). With fencing, the peer may take over at any moment, so a node
+// must not acknowledge writes that its peer lacks. DRBD's configuration contains a secret: never quote it in a message.
 
 const fencedPolicy = "resource-and-stonith"
 
 // side is one node's configuration of a DRBD resource.
 type side struct {
-	version string // of the kernel module
+	version string // the version of the kernel module
 	dump    string // all resource files, as drbdadm has understood them
-	own     string // the same for this resource alone
+	own     string // the part of the dump for this resource
 	live    string // the kernel's settings; "" while the resource is down
 }
 
@@ -81,20 +81,21 @@ var definedAt = sync.OnceValue(func() *regexp.Regexp {
 // planSide adds the step that sets the policy on one node, unless it is in effect there or DRBD's quorum replaces it.
 func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) error {
 	section, missing := s.missingOptions(name)
-	runsOtherwise := parseResourceFile(s.live).hasOther("fencing", fencedPolicy)
-	hasQuorum := parseResourceFile(s.live).hasOther("quorum", "off") // in DRBD 9 it takes the place of fencing
-	if hasQuorum || missing == nil && !runsOtherwise {
+	kernelHasOtherPolicy := parseResourceFile(s.live).hasOther("fencing", fencedPolicy)
+	hasQuorum := parseResourceFile(s.live).hasOther("quorum", "off") // in DRBD 9, quorum takes the place of fencing
+	inEffect := missing == nil && !kernelHasOtherPolicy
+	if hasQuorum || inEffect {
 		return nil
 	}
-	place := definedAt().FindStringSubmatch(s.own)
-	if place == nil {
+	match := definedAt().FindStringSubmatch(s.own)
+	if match == nil {
 		return errors.New("drbdadm on " + node + " does not say which file defines it")
 	}
-	before, err := p.Machines.Read(ctx, node, place[1])
+	before, err := p.Machines.Read(ctx, node, match[1])
 	if err != nil {
 		return err
 	}
-	edit := Edit{Path: place[1], Before: before, After: before}
+	edit := Edit{Path: match[1], Before: before, After: before} // match[1] is the file that defines the resource
 	for _, o := range missing {
 		if edit.After, err = o.setIn(edit.After, name); err != nil {
 			return fmt.Errorf("%s on %s: %w", edit.Path, node, err)
@@ -115,7 +116,7 @@ func (s side) missingOptions(name string) (section string, missing []option) {
 		section, unfence = "disk", "after-resync-target"
 	}
 	all := parseResourceFile(s.dump)
-	value := func(key string) string {
+	value := func(key string) string { // the resource's own setting, or else that of the section common
 		found := append(all.section("resource", name).named(key), all.section("common").named(key)...)
 		if found == nil {
 			return ""
@@ -129,7 +130,7 @@ func (s side) missingOptions(name string) (section string, missing []option) {
 		return section, missing
 	}
 	missing = append(missing, option{"handlers", "fence-peer", `"/usr/sbin/drbd-fence-peer --timeout 720h"`})
-	if value(unfence) == "" { // otherwise the agent unfences
+	if value(unfence) == "" { // if the user has another handler there, it stays, and the resource agent unfences instead
 		missing = append(missing, option{"handlers", unfence, `"/usr/sbin/drbd-unfence-peer"`})
 	}
 	return section, missing

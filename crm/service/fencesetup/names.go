@@ -10,9 +10,9 @@ import (
 	"systole/crm/exit"
 )
 
-// This file finds each node among the machines of a hypervisor. It takes only a name that is the node's, never a similar one.
+// This file finds each node among the virtual machines of a hypervisor. Only an exact name matches: a guess could fence the wrong one.
 
-// listedMachine is one line of a fence agent's "list" output: the plug, and the machine's name if the plug is only a number.
+// listedMachine is one line of a fence agent's "list" output. plug identifies the machine; alias is its name if plug is a number.
 type listedMachine struct{ plug, alias string }
 
 func parseList(output string) (all []listedMachine) {
@@ -32,7 +32,6 @@ func sameHost(a, b string) bool {
 	return strings.EqualFold(a, b) || strings.EqualFold(shortA, b) || strings.EqualFold(a, shortB)
 }
 
-// matching returns the machines that have one of the names.
 func matching(machines []listedMachine, names ...string) (found []listedMachine) {
 	for _, m := range machines {
 		if slices.ContainsFunc(names, func(name string) bool { return sameHost(cmp.Or(m.alias, m.plug), name) }) {

@@ -12,7 +12,7 @@ import (
 	"systole/crm/service/secret"
 )
 
-// This file plans a setup. Planning changes nothing.
+// This file plans a fencing setup. Planning changes nothing.
 
 // Request is the input of [Make].
 type Request struct {
@@ -20,7 +20,7 @@ type Request struct {
 	Args   []string // NAME=VALUE or NODE.NAME=VALUE
 	Nodes  []string // all members except witnesses, sorted
 	Voters int
-	// Auxiliaries are the members that voting-nodes=data has left without a vote.
+	// Auxiliaries are the members that have no vote because the cluster option voting-nodes is "data".
 	Auxiliaries []string
 
 	CIB      func(context.Context) (*cib.CIB, error)
@@ -47,7 +47,7 @@ type Person interface {
 type Plan struct {
 	Request
 	Devices  []Device
-	Options  map[string]string // of the cluster; "" removes one
+	Options  map[string]string // the cluster options to set; the value "" removes an option
 	Warnings []string
 
 	settings     settings
@@ -56,17 +56,17 @@ type Plan struct {
 	policies     []Step // DRBD's policies, set after the test
 	// ready waits until the preparations have had their effect. It may be nil.
 	ready func(context.Context) error
-	// ownTest replaces the status queries to the devices. committed tests what starts only with the commit. Either may be nil.
+	// ownTest replaces the status queries to the devices. committed runs after the commit, to test sbd. Either may be nil.
 	ownTest, committed func(context.Context) error
 }
 
-// Step is one change of one machine. The files are written before Do runs, and put back before Undo runs. Undo must also work if Do
+// Step is one change of one machine. Files are written before Do runs, and restored before Undo runs. Undo must also work if Do
 // has failed or never ran.
 type Step struct {
 	Node, What string
 	Files      []Edit
 	Do, Undo   Script // either may be zero
-	Reloads    bool   // systoled is reloaded after either
+	Reloads    bool   // systoled is reloaded after Do, and after Undo
 }
 
 // Make plans a setup.

@@ -24,7 +24,7 @@ const proxmoxAgent = "fence_pve"
 
 // proxmoxAPI is one login session with the Proxmox API.
 type proxmoxAPI struct {
-	transport *http.Transport // it follows no redirect, which would take the password elsewhere
+	transport *http.Transport // used without an http.Client, because following a redirect could leak the password
 	base      string
 	ticket    string
 }
@@ -58,8 +58,8 @@ func listProxmox(ctx context.Context, params map[string]string) Answer {
 	return Answer{Output: list.String()}
 }
 
-// currentRoots rereads the system's CA bundle, which Go reads only once, to include a newly trusted certificate. nil means
-// Go's copy.
+// currentRoots rereads the system's CA bundle, which Go reads only once, so that a newly trusted certificate counts. It returns
+// nil, which selects Go's cached copy, if it finds no bundle.
 func currentRoots() *x509.CertPool {
 	roots := x509.NewCertPool()
 	for _, bundle := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"} {

@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// This file sets one option in a drbd.conf(5), and keeps every other byte. drbdadm judges the result.
+// This file sets one option in a drbd.conf(5), and keeps every other byte. It does not validate the file; drbdadm does that later.
 
 // statement is "words;" or "words { statements }". start and end are the offsets of the words and the ";" or "{" after them.
 type statement struct {
@@ -24,7 +24,7 @@ var resourceToken = sync.OnceValue(func() *regexp.Regexp {
 
 // parseResourceFile returns the statements of a drbd.conf file, as the inner ones of a nameless statement.
 func parseResourceFile(text string) statement {
-	open := []*statement{{}}
+	open := []*statement{{}} // the stack of unclosed sections; the first is the whole file
 	next := &statement{}
 	for _, at := range resourceToken().FindAllStringIndex(text, -1) {
 		switch token := text[at[0]:at[1]]; token[0] {
@@ -51,7 +51,7 @@ func parseResourceFile(text string) statement {
 	return *open[0]
 }
 
-// section returns the one directly inside that has these words, or the zero value.
+// section returns the section directly inside s that has these words, such as "resource", "r0", or else the zero value.
 func (s statement) section(words ...string) statement {
 	for _, inner := range s.inner {
 		if inner.isSection && slices.Equal(inner.words, words) {
@@ -79,7 +79,6 @@ func (s statement) hasOther(name, value string) bool {
 	return slices.ContainsFunc(s.named(name), func(o statement) bool { return o.value() != value })
 }
 
-// option is a setting of a DRBD resource.
 type option struct{ section, name, value string }
 
 // setIn returns text with the option set for the resource: it replaces every occurrence, or else adds the option to its section.
@@ -89,8 +88,8 @@ func (o option) setIn(text, resource string) (string, error) {
 	if !r.isSection {
 		return "", fmt.Errorf("the resource %s was not found; add %q to its section %s yourself", resource, line, o.section)
 	}
-	if present := r.named(o.name); present != nil {
-		for _, old := range slices.Backward(present) {
+	if existing := r.named(o.name); existing != nil {
+		for _, old := range slices.Backward(existing) {
 			text = text[:old.start] + line + text[old.end:]
 		}
 		return text, nil

@@ -17,7 +17,8 @@ import (
 	"systole/resources"
 )
 
-// This file plans the kind "sbd". The daemons start sbd only after the commit, because it cannot be stopped again.
+// This file plans fencing with sbd, which resets a node through a message on a shared disk and the node's watchdog. The
+// daemons start sbd only after the configuration is committed, because sbd cannot be stopped again.
 
 // The bounds of the watchdog timeout. sbd reads its disk every second, and allows 3 s for that.
 const (
@@ -26,7 +27,8 @@ const (
 	longestSBDTimeout  = 4 * time.Minute
 )
 
-// prepareSBD plans the watchdog drivers and the disks, and derives the fencing timeouts from msgwait.
+// prepareSBD plans the watchdog drivers and the disks. It derives the fencing timeouts from msgwait, the time after which sbd
+// considers a message delivered and its target reset.
 func (p *Plan) prepareSBD(ctx context.Context) error {
 	paths, timeout, err := p.sbdSettings()
 	if err != nil {
@@ -48,7 +50,7 @@ func (p *Plan) prepareSBD(ctx context.Context) error {
 	}
 	params := p.Devices[0].params
 	params["devices"] = strings.Join(paths, ",")
-	delete(params, "pcmk_host_list") // a node that joins later gets a slot too
+	delete(params, "pcmk_host_list") // without a host list, the device can also fence a node that joins later
 	for _, name := range []string{"pcmk_reboot_timeout", "pcmk_off_timeout"} {
 		params[name] = cmp.Or(params[name], fmt.Sprintf("%ds", 2*msgwait/time.Second))
 	}
@@ -116,7 +118,8 @@ func (p *Plan) sharedHeader(ctx context.Context, path string) (sbd.Header, error
 		if err != nil {
 			return sbd.Header{}, err
 		}
-		if dumps = append(dumps, dump); dump != dumps[0] {
+		dumps = append(dumps, dump)
+		if dump != dumps[0] {
 			return sbd.Header{}, exit.Errorf(exit.Unsatisfied, "%s is not the same disk on %s and %s; attach one disk to all nodes, "+
 				"without a cache on the host, and use its name in /dev/disk/by-id", path, p.Nodes[0], node)
 		}
@@ -144,7 +147,7 @@ func (p *Plan) testSharing(ctx context.Context, paths []string) error {
 	return nil
 }
 
-// testSBD checks, from the next node, that sbd runs on each node and can fence it.
+// testSBD checks that sbd runs on each node, and that the next node in the list could fence it.
 func (p *Plan) testSBD(ctx context.Context) error {
 	doc, err := p.CIB(ctx)
 	if err != nil {
@@ -156,7 +159,7 @@ func (p *Plan) testSBD(ctx context.Context) error {
 		boot := controller.Boot(command.RecordOf(doc, target).Incarnation)
 		q := Question{Device: d.ID, Agent: resources.FenceSBD, Params: d.params, Action: "status", Target: target, Boot: boot}
 		answer, err := p.Machines.Ask(ctx, from, q)
-		if answer.Failure != "" { // the first start also allocates the slots, which takes longer than a status waits on a slow machine
+		if answer.Failure != "" { // try again: sbd's first start also allocates its slots on the disk, which can outlast one query
 			answer, err = p.Machines.Ask(ctx, from, q)
 		}
 		if err != nil {

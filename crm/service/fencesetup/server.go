@@ -15,15 +15,15 @@ import (
 	"systole/resources"
 )
 
-// This file takes a request from crm to its own daemon, and from there to the node that it is for.
+// This file carries the requests of "crm cluster fencing setup" to the local daemon, which relays each to the node that it names.
 
 // AdminPrefix is where the handler that [Server.Mount] returns is mounted.
 const AdminPrefix = api.PathCluster + "fencing/"
 
-// requestTimeout outlasts whatever a daemon does for a request.
+// requestTimeout is longer than the slowest thing that a daemon does for a request, which is running a script.
 const requestTimeout = scriptTimeout + 10*time.Second
 
-// Server is a daemon's part in a setup.
+// Server runs the operations of a fencing setup on this node, and relays those that are for other nodes.
 type Server struct {
 	Node string
 	CIB  func() *cib.CIB
@@ -34,8 +34,8 @@ type Server struct {
 	Log   *slog.Logger
 
 	lock lock
-	// mirrorFiles caches the paths that drbdadm has named. It no longer names a file that an edit has broken, but undo
-	// needs that file.
+	// mirrorFiles is the set of DRBD resource files that drbdadm has ever named. It is kept because drbdadm no longer names a
+	// file that an edit has broken, and undoing that edit must still be allowed.
 	mirrorFiles sync.Map
 }
 
@@ -56,12 +56,12 @@ func (s *Server) Mount(peers *rpc.Mux) http.Handler {
 	return api.RootOnly("set up fencing", admin)
 }
 
-// relay offers the function here to other nodes, and returns the handler that calls it on any node.
-func relay[In, Out any](s *Server, peers *rpc.Mux, verb string, here func(context.Context, In) (Out, error)) http.Handler {
+// relay mounts handle as a route for other nodes. It returns the handler for crm, which runs handle on the node that is addressed.
+func relay[In, Out any](s *Server, peers *rpc.Mux, verb string, handle func(context.Context, In) (Out, error)) http.Handler {
 	route := rpc.Route[In, Out]{Path: rpc.Prefix + "fencing/" + verb}
-	route.Mount(peers, here)
+	route.Mount(peers, handle)
 	return api.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (Out, error) {
-		return route.Local(s.Node, here).Ask(ctx, s.Peers, r.Node, r.Request)
+		return route.Local(s.Node, handle).Ask(ctx, s.Peers, r.Node, r.Request)
 	})
 }
 

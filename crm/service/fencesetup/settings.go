@@ -25,7 +25,7 @@ var settingName = sync.OnceValue(func() *regexp.Regexp {
 // reserved are parameters that the user may not set, because the device would then fence differently from how it was tested.
 var reserved = []string{"action", "port", "nodename", "pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_host_argument"}
 
-// otherLogins take the place of a password.
+// otherLogins are the parameters with which a device logs in without a stored password.
 var otherLogins = []string{"identity_file", "password_script", "passwd_script"}
 
 // IsSecret reports whether a setting must be neither on a command line nor in the configuration.
@@ -45,7 +45,7 @@ func (k Kind) parse(args, nodes []string) (settings, error) {
 	for i, arg := range args {
 		key, value, _ := strings.Cut(arg, "=")
 		dot := strings.LastIndex(key, ".")
-		node, name := key[:max(dot, 0)], key[dot+1:]
+		node, name := key[:max(dot, 0)], key[dot+1:] // a key without a dot gives everyNode
 		switch {
 		case !settingName().MatchString(name) || value == "" || strings.ContainsFunc(value, unicode.IsControl):
 			return nil, exit.Errorf(exit.Usage, "setting %d is not of the form NAME=VALUE or NODE.NAME=VALUE", i+1)
@@ -78,8 +78,8 @@ func (p *Plan) checkNames(parameters []string) error {
 	known := slices.Concat(parameters, p.Kind.setupOnly)
 	for _, node := range p.Nodes {
 		for _, name := range slices.Sorted(maps.Keys(p.settings[node])) {
-			forCluster := p.Kind.agent != "" && strings.HasPrefix(name, "pcmk_")
-			if forCluster || slices.Contains(known, name) {
+			isClusterParam := p.Kind.agent != "" && strings.HasPrefix(name, "pcmk_")
+			if isClusterParam || slices.Contains(known, name) {
 				continue
 			}
 			hint := "crm ra info stonith:" + p.Kind.agent + " lists them"
@@ -94,7 +94,7 @@ func (p *Plan) checkNames(parameters []string) error {
 	return nil
 }
 
-// checkAddresses refuses an ip that was copied from a browser.
+// checkAddresses refuses an ip setting that has a port or is a URL, as happens when it is copied from a browser.
 func (p *Plan) checkAddresses() error {
 	for _, node := range p.Nodes {
 		ip := p.settings[node]["ip"]

@@ -18,8 +18,10 @@ import (
 	"systole/crm/options"
 )
 
-// This file plans the kind "witness": with a third voter, each node's own watchdog fences it.
+// This file plans the fencing kind "witness", which needs no fence device. A third voter gives the cluster a majority, and a
+// node that loses contact with the majority is reset by its own watchdog.
 
+// prepareWatchdogs checks that watchdog fencing is possible, and plans to arm a watchdog on each node that has none.
 func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 	o := p.view.Options()
 	switch devices := fencing.Read(p.view, "", p.Nodes).Devices; {
@@ -31,7 +33,7 @@ func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 		return exit.Errorf(exit.Unsatisfied, "watchdogs are not used for nodes that have a fence device; stop %s first", devices[0].ID)
 	}
 	if o.Span("stonith-watchdog-timeout") <= 0 {
-		p.Options["stonith-watchdog-timeout"] = "-1"
+		p.Options["stonith-watchdog-timeout"] = "-1" // twice the timeout of the node's watchdog device
 	}
 	if p.Voters < pair.WatchdogVoters {
 		p.Options["voting-nodes"] = ""
@@ -44,7 +46,7 @@ func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 		return err
 	}
 	unarmed := slices.DeleteFunc(slices.Clone(p.Nodes), func(node string) bool { return command.RecordOf(doc, node).Watchdog > 0 })
-	for _, node := range unarmed { // all drivers first: a missing one must show before any watchdog is armed
+	for _, node := range unarmed { // load all drivers first, so that a missing driver is noticed before any watchdog is armed
 		if err := p.planWatchdogDrivers(ctx, node, p.settings[node]["watchdog"]); err != nil {
 			return err
 		}
@@ -61,6 +63,7 @@ var watchdogSetting = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*watchdog[ \t]*=.*\n?`)
 })
 
+// planWatchdog plans to set the watchdog device in a node's systole.conf, and to reload its daemon.
 func (p *Plan) planWatchdog(ctx context.Context, node, device string) error {
 	before, err := p.Machines.Read(ctx, node, conf.Path)
 	if err != nil {

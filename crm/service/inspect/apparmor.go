@@ -32,7 +32,7 @@ var (
 	localInclude = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?m)^\s*#?include\s+(?:if exists\s+)?<(local/\w[\w.-]*)>`)
 	})
-	// Other names need quoting in a script, or are those of copies that AppArmor does not load.
+	// A file whose name is not plain would need quoting in a script. AppArmor does not load backup files. Both are skipped.
 	plainName  = regexp.MustCompile(`^\w[\w.-]*$`)
 	backupName = regexp.MustCompile(`\.(dpkg-\w+|rpmnew|rpmsave|orig|rej)$`)
 )
@@ -40,7 +40,8 @@ var (
 func enforcedProfiles(root fs.FS) (all []Profile) {
 	loaded, _ := fs.ReadFile(root, loadedProfiles) // there is none without AppArmor
 	for _, match := range enforcedLine().FindAllStringSubmatch(string(loaded), -1) {
-		if strings.Contains(match[1], "//") || strings.HasPrefix(match[1], "snap.") { // these confine another copy of the program
+		// A child profile or a snap confines another installation of the program.
+		if strings.Contains(match[1], "//") || strings.HasPrefix(match[1], "snap.") {
 			continue
 		}
 		p := Profile{Name: match[1], Program: match[2]}

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has the lock between inspections and a template's steps; otherwise the peer could mistake a disk that is
-// being formatted for one with data. Steps take it exclusively, and inspections shared. It is released on process exit.
+// This file has the lock between inspections and the steps of "crm template", which change the machine. Without it, an
+// inspection could mistake a disk that is being formatted for one with data. Steps lock exclusively, and inspections take a shared lock.
 
 const lockFile = ".lock"
 
@@ -41,11 +41,11 @@ func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
 	}
 }
 
-// withSharedLock always calls collect, under the shared lock if it is free. It returns false if a step may have run.
+// withSharedLock calls collect, under the shared lock if that is free. It returns false if a step may have run meanwhile.
 func withSharedLock(dir string, collect func()) bool {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.Open(path)
-	if err != nil {
+	if err != nil { // usually the lock file does not exist, because no step has run yet
 		collect()
 		_, statErr := os.Stat(path)
 		created := errors.Is(err, os.ErrNotExist) && statErr == nil // the first step has begun meanwhile

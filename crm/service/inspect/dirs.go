@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file surveys the directories that a service is to take to shared storage. It reads no file's contents.
+// This file surveys the directories that "crm template" is about to move to shared storage. It reads no file's contents.
 
 // Dir summarizes the contents of a directory.
 type Dir struct {
 	// Blocker says why nothing can be mounted in its place, such as "is a mount point".
 	Blocker string `json:"obstacle,omitempty"`
 	Files   int    `json:"files"`
-	Bytes   int64  `json:"bytes"`   // that its files take on the disk
+	Bytes   int64  `json:"bytes"`   // the space that its files take on the disk
 	Partial bool   `json:"partial"` // the survey ran out of time, so there is more
 	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
 	Users  []string `json:"users"`
@@ -52,13 +52,12 @@ func dirs(paths []string) map[string]Dir {
 	return all
 }
 
-// dirSurvey is one walk through a directory.
 type dirSurvey struct {
 	Dir
 	top        string
 	end        time.Time
 	uids, gids map[uint32]bool
-	counted    map[uint64]bool // the inodes that have several names
+	counted    map[uint64]bool // the inodes with several hard links that were already counted
 }
 
 func surveyDir(top string, end time.Time) Dir {
@@ -118,7 +117,7 @@ func (s *dirSurvey) count(st unix.Statx_t) {
 		s.counted[st.Ino] = true
 	}
 	s.Files++
-	s.Bytes += int64(min(st.Size, st.Blocks*512))
+	s.Bytes += int64(min(st.Size, st.Blocks*512)) // a sparse file counts only with its allocated blocks
 }
 
 func (s *dirSurvey) noteLink(path string) {
@@ -126,7 +125,8 @@ func (s *dirSurvey) noteLink(path string) {
 		return
 	}
 	target, err := filepath.EvalSymlinks(path)
-	if relative, _ := filepath.Rel(s.top, target); err == nil && !filepath.IsLocal(relative) {
+	relative, _ := filepath.Rel(s.top, target)
+	if err == nil && !filepath.IsLocal(relative) {
 		s.Links[path] = target
 	}
 }

@@ -98,7 +98,7 @@ func (s VirtualService) ufwCommands() (commands []string) {
 	return commands
 }
 
-// firewalldCommands turn tracking off, because firewalld drops invalid packets before any rule of its user.
+// firewalldCommands turns connection tracking off for the service, because firewalld drops invalid packets before any user rule.
 func (s VirtualService) firewalldCommands() (commands []string) {
 	const permanent = "firewall-cmd --permanent "
 	untrack := func(match string, args ...any) {

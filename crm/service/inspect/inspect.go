@@ -1,8 +1,8 @@
 // Package inspect finds out what crm template must know about the machines of a cluster: their networks, disks, programs, units and
 // ports. Each daemon inspects its own machine, and [Cluster] asks them all.
 //
-// It never changes a machine, though a [Trial] may run the administrator's script. Of a file it returns only the
-// checksum, except for what crm template has saved and the AppArmor rules of the servers.
+// It never changes a machine, though a [Trial] may run the administrator's script. It returns only the checksums of files, and
+// not their contents, except for the files that crm template has saved and the AppArmor rules of the servers.
 package inspect
 
 import (
@@ -30,9 +30,9 @@ import (
 )
 
 const (
-	// AnswersDir has a file for each template that was applied on this machine.
+	// AnswersDir has the user's answers for each site, that is, for each application of a template to this machine.
 	AnswersDir = "/etc/systole/templates"
-	// RenderedDir has a file of the same name, with what the template made of the answers.
+	// RenderedDir has, under the same file name, what the template has generated from those answers.
 	RenderedDir = AnswersDir + "/rendered"
 )
 
@@ -44,13 +44,13 @@ type Questions struct {
 	Users     []string     `json:"users"`
 	Modules   []string     `json:"modules"`
 	Ports     []uint16     `json:"ports"`
-	Addresses []netip.Addr `json:"addresses"` // that should be free
-	Hosts     []string     `json:"hosts"`     // that should answer: ADDRESS to a ping, HOST:PORT to a connection
+	Addresses []netip.Addr `json:"addresses"` // addresses that no other host should have
+	Hosts     []string     `json:"hosts"`     // hosts that should answer: an ADDRESS is pinged, a HOST:PORT is connected to
 
 	Groups   []string `json:"groups,omitempty"`
 	Dirs     []string `json:"dirs,omitempty"`
 	Services []string `json:"services,omitempty"` // units to expand to those that really run
-	Volumes  []string `json:"volumes,omitempty"`  // disks
+	Volumes  []string `json:"volumes,omitempty"`  // disks on which to look for an ext4 file system
 
 	Trials []Trial         `json:"trials,omitempty"`
 	Writes *WritesQuestion `json:"writes,omitempty"`
@@ -65,10 +65,10 @@ type Machine struct {
 	Release  string       `json:"release"` // of Systole; empty up to 1.0.0
 	Hostname string       `json:"hostname"`
 	Nets     []Net        `json:"nets"`
-	Gateways []netip.Addr `json:"gateways"` // those of its default routes that answer a ping
+	Gateways []netip.Addr `json:"gateways"` // the routers of its default routes that answer a ping
 	Disks    []Disk       `json:"disks"`
 	DRBD     string       `json:"drbd"`     // the version of the kernel module
-	Watchdog bool         `json:"watchdog"` // the daemon feeds one
+	Watchdog bool         `json:"watchdog"` // the daemon has armed a watchdog
 	Profiles []Profile    `json:"profiles"` // of AppArmor
 
 	Distribution string `json:"distribution,omitempty"` // the ID of os-release
@@ -86,7 +86,7 @@ type Machine struct {
 	AddressesInUse []netip.Addr        `json:"taken"`  // the Addresses that another host has
 	Unreachable    []string            `json:"silent"` // the Hosts that do not answer
 
-	// Sites are all files in AnswersDir. Releases up to 1.1.0 report neither these nor the following.
+	// Sites has all files in AnswersDir, by name. Releases up to 1.1.0 report none of the fields from here to Exports.
 	Sites    map[string]Saved     `json:"sites"`
 	Groups   map[string]string    `json:"groups"` // GID by name
 	Dirs     map[string]Dir       `json:"dirs"`
@@ -123,7 +123,7 @@ type File struct {
 	Checksum string `json:"checksum"` // of a small regular file
 }
 
-// Unit is a unit of systemd.
+// Unit is the state of a systemd unit.
 type Unit struct {
 	Name    string `json:"name"` // the real name, even if an alias was asked for
 	Enabled bool   `json:"enabled"`
@@ -150,8 +150,8 @@ type Local struct {
 
 // Inspect answers the questions for this machine.
 func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
-	steady := withSharedLock(AnswersDir, func() { m, err = l.collect(ctx, q) })
-	m.Busy = !steady
+	undisturbed := withSharedLock(AnswersDir, func() { m, err = l.collect(ctx, q) })
+	m.Busy = !undisturbed
 	return m, err
 }
 
@@ -160,13 +160,13 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Release = release.Version()
 	m.Profiles = enforcedProfiles(os.DirFS("/"))
 	m.Distribution = setting("ID", "/usr/lib/os-release", "/etc/os-release")
-	var errs [5]error
-	m.Hostname, errs[0] = os.Hostname()
-	m.Nets, errs[1] = nets()
-	m.Disks, errs[2] = disks(ctx, "/sys/class/block", "/dev")
-	m.Units, errs[3] = units(ctx, q.Units)
+	var hostnameErr, netsErr, disksErr, unitsErr, servicesErr error
+	m.Hostname, hostnameErr = os.Hostname()
+	m.Nets, netsErr = nets()
+	m.Disks, disksErr = disks(ctx, "/sys/class/block", "/dev")
+	m.Units, unitsErr = units(ctx, q.Units)
 	m.DRBD, _ = output(ctx, "/sbin/modinfo", "--field", "version", "drbd") // most machines have none
-	m.Services, errs[4] = services(ctx, q.Services)
+	m.Services, servicesErr = services(ctx, q.Services)
 	m.Dirs = dirs(q.Dirs)
 	m.Writes = l.writes(ctx, q, m.Services)
 	m.Volumes = volumes(q.Volumes)
@@ -179,7 +179,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Trials = runTrials(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
 	m.Firewall = ActiveFirewall(ctx)
-	if slices.Contains(q.Files, PHPProgram) { // a new field in Questions would break older daemons
+	if slices.Contains(q.Files, PHPProgram) { // the request for PHP is implied by Files, because older daemons refuse new fields
 		m.PHP = phps(ctx)
 	}
 
@@ -200,7 +200,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 		m.Ports[port] = survey.Listeners(port)
 	}
 	for _, a := range q.Addresses {
-		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // an error means that it is off-link
+		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // fails if not on a local network
 			m.AddressesInUse = append(m.AddressesInUse, a)
 		}
 	}
@@ -212,7 +212,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 			m.Gateways = append(m.Gateways, netip.MustParseAddr(r))
 		}
 	}
-	return m, errors.Join(errs[:]...)
+	return m, errors.Join(hostnameErr, netsErr, disksErr, unitsErr, servicesErr)
 }
 
 func sites() map[string]Saved {
@@ -227,7 +227,7 @@ func sites() map[string]Saved {
 }
 
 func rendered(template string) *string {
-	text, _ := os.ReadFile(filepath.Join(RenderedDir, filepath.Base("/"+template))) // a site of 1.2.0 has none
+	text, _ := os.ReadFile(filepath.Join(RenderedDir, filepath.Base("/"+template))) // a site that release 1.2.0 has set up has no such file
 	return new(string(text))
 }
 
@@ -241,7 +241,6 @@ func groups(names []string) map[string]string {
 	return all
 }
 
-// hostTimeout is how long a host may take to answer.
 const hostTimeout = 2 * time.Second
 
 // unreachableHosts probes all hosts at once. Its result has each host that does not answer, and "" for the others.
@@ -277,7 +276,7 @@ func nets() (all []Net, err error) {
 // gateways are the routers of the default routes.
 func gateways() (all []string) {
 	for _, family := range []netquery.Family{netquery.IPv4, netquery.IPv6} {
-		routes, _ := netquery.Routes{Family: family, Table: unix.RT_TABLE_MAIN}.Defaults() // they are only a suggestion
+		routes, _ := netquery.Routes{Family: family, Table: unix.RT_TABLE_MAIN}.Defaults() // gateways are optional
 		for _, r := range routes {
 			if r.Gateway.IsGlobalUnicast() {
 				all = append(all, r.Gateway.String())

@@ -48,7 +48,6 @@ func askPHP(ctx context.Context, program string, args ...string) PHP {
 	return parsePHPInfo(info)
 }
 
-// parsePHPInfo reads the text of phpinfo().
 func parsePHPInfo(info string) PHP {
 	paths := map[string]string{}
 	for line := range strings.Lines(info) {

@@ -25,7 +25,6 @@ const AdminPath = api.PathCluster + "inspect"
 
 var inspectRoute = rpc.Route[Questions, Machine]{Path: rpc.Prefix + "inspect"}
 
-// inspectTimeout bounds the inspection of one machine.
 const inspectTimeout = 30 * time.Second
 
 // Mount adds the route that other nodes ask.

@@ -24,7 +24,7 @@ type Service struct {
 	// FollowsAddresses is true if the server watches for new addresses of the machine.
 	FollowsAddresses bool `json:"follows_addresses,omitempty"`
 
-	after []string
+	after []string // the units that must start before this one
 }
 
 // services returns the real units for each name, in the order in which they start. A socket and its service come together.
@@ -55,16 +55,17 @@ func services(ctx context.Context, names []string) (map[string][]Service, error)
 	return all, nil
 }
 
-func inStartOrder(left []Service) (ordered []Service) {
+// inStartOrder sorts services so that each comes after those in its After= property.
+func inStartOrder(remaining []Service) (ordered []Service) {
 	isNext := func(s Service) bool {
-		return !slices.ContainsFunc(left, func(other Service) bool {
+		return !slices.ContainsFunc(remaining, func(other Service) bool {
 			return slices.Contains(s.after, other.Name) || slices.Contains(s.after, other.Name+".service")
 		})
 	}
-	for len(left) > 0 {
-		i := max(0, slices.IndexFunc(left, isNext)) // -1 in a dependency cycle
-		ordered = append(ordered, left[i])
-		left = slices.Delete(left, i, i+1)
+	for len(remaining) > 0 {
+		i := max(0, slices.IndexFunc(remaining, isNext)) // -1 in a dependency cycle
+		ordered = append(ordered, remaining[i])
+		remaining = slices.Delete(remaining, i, i+1)
 	}
 	return ordered
 }
@@ -76,6 +77,7 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 		return nil, err
 	}
 	list := func(property string) []string { return strings.Fields(lastValue(shown, property)) }
+	// A socket brings along the service that it activates, unless that is a template ("@") with an instance per connection.
 	if activated := list("Triggers"); path.Ext(s.Name) == ".socket" && len(activated) == 1 && !strings.Contains(activated[0], "@") {
 		rest, err := describe(ctx, Service{Name: strings.TrimSuffix(activated[0], ".service")})
 		return append([]Service{s}, rest...), err

@@ -12,7 +12,7 @@ import (
 	"systole/agents/check/probe"
 )
 
-// This file runs trials: the health checks of a planned site, with the same code that its monitors will use.
+// This file runs trials: one-time runs of the health checks that "crm template" plans to configure, with the monitors' own code.
 
 // Trial is a health check to run once. Without Unit or Unmanaged, it checks the remote server At.
 type Trial struct {
@@ -66,7 +66,6 @@ const (
 	trialsTimeout = inspectTimeout / 2
 )
 
-// runTrials runs all trials at once.
 func runTrials(ctx context.Context, trials []Trial, units map[string]Unit) []TrialResult {
 	ctx, cancel := context.WithTimeout(ctx, trialsTimeout)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// This file finds the storage that a machine has already: ext4 file systems, DRBD's numbers, and NFS exports.
+// This file finds the storage that a machine has already: ext4 file systems, DRBD's minor numbers and ports, and NFS exports.
 
 // Volume is an ext4 file system. It is read from the superblock, which also works for a disk that DRBD is using.
 type Volume struct {
@@ -41,7 +41,7 @@ func volumes(disks []string) map[string]Volume {
 }
 
 func parseSuperblock(superblock [superblockSize]byte) (v Volume, isExt4 bool) {
-	const blocksLow, logBlockSize, magic, uuid, blocksHigh = 0x4, 0x18, 0x38, 0x68, 0x150
+	const blocksLow, logBlockSize, magic, uuid, blocksHigh = 0x4, 0x18, 0x38, 0x68, 0x150 // offsets of the superblock's fields
 	number := func(at int) int64 { return int64(binary.LittleEndian.Uint32(superblock[at:])) }
 	blocks := number(blocksHigh)<<32 | number(blocksLow)
 	v = Volume{ID: hex.EncodeToString(superblock[uuid : uuid+16]), Size: blocks << (10 + number(logBlockSize))}

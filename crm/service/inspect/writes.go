@@ -2,13 +2,13 @@ package inspect
 
 import (
 	"context"
-	"slices"
 
 	"systole/crm/readiness/datasearch"
 	"systole/crm/readiness/leftbehind"
 )
 
-// This file finds where the units in [Questions.Services] write, outside of [Questions.Dirs].
+// This file finds the files that the units in [Questions.Services] write outside of [Questions.Dirs]. Such data is not on
+// shared storage, so it would be left behind in a failover.
 
 // WritesQuestion requests the search for writes. Except has the patterns of paths to ignore.
 type WritesQuestion struct {
@@ -25,7 +25,10 @@ type Writes struct {
 }
 
 func (l Local) writes(ctx context.Context, q Questions, services map[string][]Service) (w Writes) {
-	if q.Writes == nil || len(services) == 0 || !slices.Contains([]string{"", l.Node}, q.Writes.Source) {
+	if q.Writes == nil || len(services) == 0 {
+		return w
+	}
+	if q.Writes.Source != "" && q.Writes.Source != l.Node {
 		return w
 	}
 	wanted := datasearch.Service{Listed: q.Dirs, Except: q.Writes.Except}
@@ -40,7 +43,7 @@ func (l Local) writes(ctx context.Context, q Questions, services map[string][]Se
 	}
 	w.Report = reports[0]
 	if q.Writes.Source == l.Node {
-		_ = l.Data.Add(w.Traces) // if this fails, the plan still warns of them
+		_ = l.Data.Add(w.Traces) // if storing fails, the caller still gets the report and warns the user
 	}
 	return w
 }

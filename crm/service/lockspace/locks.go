@@ -46,11 +46,13 @@ func (all Locks) Without(l Lock) (left Locks) {
 			left = append(left, held)
 			continue
 		}
-		if before := held; held.Start < l.Start {
+		if held.Start < l.Start {
+			before := held
 			before.End = l.Start - 1
 			left = append(left, before)
 		}
-		if after := held; held.End > l.End {
+		if held.End > l.End {
+			after := held
 			after.Start = l.End + 1
 			left = append(left, after)
 		}
@@ -61,7 +63,7 @@ func (all Locks) Without(l Lock) (left Locks) {
 // With returns the set after l was granted. l absorbs its owner's adjacent and overlapping locks of the same mode.
 func (all Locks) With(l Lock) Locks {
 	around := l
-	around.Start, around.End = l.Start-min(l.Start, 1), max(l.End, l.End+1)
+	around.Start, around.End = l.Start-min(l.Start, 1), max(l.End, l.End+1) // one byte wider on each side, without overflow
 	for _, held := range all {
 		if held.Meets(around) && held.Exclusive == l.Exclusive {
 			l.Start, l.End = min(l.Start, held.Start), max(l.End, held.End)

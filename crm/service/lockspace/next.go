@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// This file decides the next step of one node. A step may depend on an earlier one only through the record, the kernel and
-// [Memory], because the daemon can be killed between any two. L1 to L9 are the rules in DESIGN.md.
+// This file decides the next step of one node. The daemon can be killed between any two steps, so a step may depend on earlier
+// ones only through the shared [Record], the kernel and [Memory]. A round is one change of a lockspace's members: all members
+// stop the lockspace, start it with the new list, and recover. The labels L1 to L9 refer to the safety rules in DESIGN.md.
 
 // Facts is the input of [Next] other than the record: the state of this machine's kernel, and of the cluster's nodes.
 type Facts struct {
@@ -17,7 +18,7 @@ type Facts struct {
 	Addr       netip.Addr
 	// Machines has the nodes of the cluster, from the same CIB as the record.
 	Machines      map[string]Machine
-	Starting      bool   // controld is being started
+	Starting      bool   // controld, the resource agent that enables the DLM, is being started
 	ProposeFailed bool   // the last write to the replicated log has failed
 	MountBlocker  string // why nothing may be mounted; "" if mounts are allowed
 
@@ -73,14 +74,14 @@ const (
 	Rest       Verb = ""            // nothing is to be done
 	Write      Verb = "write"       // propose Record; if Space is set, first check that no other node has it (L5)
 	Fence      Verb = "fence"       // ask for the fencing of this machine
-	Configure  Verb = "configure"   // forget all comms, and become Node
-	AddComm    Verb = "add comm"    // of Node
-	RemoveComm Verb = "remove comm" // of Node
-	Prepare    Verb = "prepare"     // forget the members of an earlier Space of that name, and give it its id
-	Stop       Verb = "stop"        // Space, for Round
-	Start      Verb = "start"       // Space, with Members
-	Admit      Verb = "admit"       // the mount of Space
-	Refuse     Verb = "refuse"      // the mount of Space
+	Configure  Verb = "configure"   // remove all node addresses from the kernel, and give it Node's ID
+	AddComm    Verb = "add comm"    // give the kernel Node's address
+	RemoveComm Verb = "remove comm" // remove Node's address, which tells the kernel that Node has failed
+	Prepare    Verb = "prepare"     // clear the members left by an earlier Space of that name, and set its ID
+	Stop       Verb = "stop"        // stop Space for Round
+	Start      Verb = "start"       // start Space with Members
+	Admit      Verb = "admit"       // let the pending mount of Space proceed
+	Refuse     Verb = "refuse"      // fail the pending mount of Space
 	Release    Verb = "release"     // forget the members and the id of Space, and let its unmount go on
 )
 
@@ -126,7 +127,7 @@ type view struct {
 	me Node
 }
 
-// running reports whether the kernel is set up for this node's number.
+// running reports whether the kernel is configured with the ID that the record has for this boot.
 func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
 
 func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
@@ -138,19 +139,19 @@ func (v view) journalsLost(space string) bool {
 
 // removeDeadNode deletes a node from the record once there is proof that its boot has ended (L2).
 func (v view) removeDeadNode() Step {
-	unused := len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) })
+	noLockspaces := len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) })
 	for _, n := range v.Nodes {
 		m, configured := v.Machines[n.Name]
 		var why string
 		switch {
-		case n == v.me && m.Online && m.Fenced != n.Fenced: // that fencing has ended an earlier boot
+		case n == v.me && m.Online && m.Fenced != n.Fenced: // this boot is alive, so the recorded fencing must have hit an earlier boot
 			n.Fenced = m.Fenced
 			return Step{Verb: Write, Record: v.withNode(n)}
-		case n == v.me && n.Addr != v.Addr && unused:
+		case n == v.me && n.Addr != v.Addr && noLockspaces:
 			why = "has changed its address"
 		case n == v.me:
 			continue
-		case n.Name == v.Name:
+		case n.Name == v.Name: // an entry of this machine with another boot ID
 			why = "has rebooted"
 		case !configured:
 			why = "was removed from the cluster"
@@ -160,14 +161,14 @@ func (v view) removeDeadNode() Step {
 			continue
 		}
 		step := Step{Verb: Write, Record: v.withoutNode(n.ID)}
-		var had []string
+		var memberOf []string
 		for _, s := range v.Spaces {
 			if s.Stage(n.ID) != "" {
-				had = append(had, s.Name)
+				memberOf = append(memberOf, s.Name)
 			}
 		}
-		if had != nil {
-			step.Why = fmt.Sprintf("node %s %s, so its locks in %s are released", n.Name, why, strings.Join(had, ", "))
+		if memberOf != nil {
+			step.Why = fmt.Sprintf("node %s %s, so its locks in %s are released", n.Name, why, strings.Join(memberOf, ", "))
 		}
 		return step
 	}
@@ -205,7 +206,7 @@ func (v view) syncComms() Step {
 	}
 	for _, id := range v.Comms {
 		if v.Node(id).ID != 0 || v.disabledRule == "L3" {
-			continue
+			continue // the node is still in the record
 		}
 		for _, l := range v.Local {
 			if !l.Halted {
@@ -234,26 +235,28 @@ func (v view) advanceRounds() Step {
 	return Step{}
 }
 
-// advanceRound returns this node's next step in one lockspace. Normally it stops the lockspace, writes Stopped, waits until
-// no member is Asked (L1), starts it with the new members, admits a pending mount, and writes Recovered after the kernel's
-// recovery. The first cases handle an unmount (L6), and the case for L8 a daemon that has restarted within the round.
+// advanceRound returns this node's next step in one lockspace. Normally the node stops the lockspace, writes Stopped, waits until
+// all members have stopped (L1), starts it with the new members, admits a pending mount, and writes Recovered after the kernel's
+// recovery. The first three cases handle an unmount (L6), in which the node stops the lockspace and removes itself from it.
 func (v view) advanceRound(s Space, l Local) Step {
-	stage, stop := s.Stage(v.me.ID), Step{Verb: Stop, Space: s.Name, Round: s.Round}
-	leaving := l.Unmounting && (!l.Withdrawn || v.disabledRule == "L7")
+	stage := s.Stage(v.me.ID)
+	stop := Step{Verb: Stop, Space: s.Name, Round: s.Round}
+	leaving := l.Unmounting && (!l.Withdrawn || v.disabledRule == "L7") // a withdrawn node may have a dirty journal, so it must be fenced
 	switch {
 	case leaving && !l.Halted && v.disabledRule != "L6":
 		return stop
 	case leaving && len(s.Members) == 1 && v.ProposeFailed: // the last member need not wait for the log
 		return Step{Verb: Release, Space: s.Name}
-	case leaving, !l.Prepared: // an unprepared one was unmounted, and another mount may have begun
+	case leaving, !l.Prepared: // !Prepared: the lockspace was already unmounted, and another mount may have begun
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
 	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}): // not stopped for this round yet
 		return stop
 	case stage == Asked:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
-	case stage == Recovered, v.journalsLost(s.Name):
+	case stage == Recovered, v.journalsLost(s.Name): // the round is over for this node, or the node is waiting to be fenced
 		return Step{}
-	case l.Round != s.Round && v.disabledRule != "L8": // an earlier daemon may have started it already
+	case l.Round != s.Round && v.disabledRule != "L8":
+		// The daemon has restarted. The previous one may have started the lockspace already, so begin a new round.
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
 	case len(s.Nodes(Asked)) > 0 && v.disabledRule != "L1": // wait until all members have stopped
 		return Step{}
@@ -267,8 +270,7 @@ func (v view) advanceRound(s Space, l Local) Step {
 	return Step{}
 }
 
-// answerKernel handles the lockspaces of which this node is no member: it lets unmounts proceed (L6), and refuses
-// impossible mounts.
+// answerKernel lets unmounts proceed (L6) and refuses impossible mounts, in the lockspaces of which this node is not a member.
 func (v view) answerKernel() Step {
 	for _, l := range v.Local {
 		s := v.Space(l.Name)
@@ -285,15 +287,15 @@ func (v view) answerKernel() Step {
 
 // refusalReason returns why a pending mount must be refused, or "".
 func (v view) refusalReason(l Local) string {
-	twin := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
+	sameID := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
 	switch {
 	case !v.running():
 		return "controld is not running there"
 	case v.MountBlocker != "":
 		return v.MountBlocker
-	case twin.Name != "":
-		return "the file system's name has the same checksum as the name of another file system, " + twin.Name + "; rename one of the two with tunegfs2"
-	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
+	case sameID.Name != "":
+		return "the file system's name has the same checksum as the name of another file system, " + sameID.Name + "; rename one of the two with tunegfs2"
+	case v.Space(l.Name).Journals == Lost: // do not let the mount wait, because the fencing waits for the mount to end
 		return "the nodes that have it mounted must be fenced first"
 	case l.Overdue:
 		return "the mount timed out waiting for the other nodes"
@@ -305,11 +307,11 @@ func (v view) refusalReason(l Local) string {
 func (v view) register() Step {
 	switch {
 	case v.running(), !v.Starting && v.Self == 0, len(v.Local) > 0:
-		return Step{}
+		return Step{} // already configured, or controld is not in use, or lockspaces still use the old ID
 	case v.me.ID != 0:
 		return Step{Verb: Configure, Node: v.me}
 	case v.disabledRule != "L4" && slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
-		return Step{}
+		return Step{} // wait until all members have removed this machine's old ID, which has the same address
 	}
 	return Step{Verb: Write, Record: v.withNode(Node{Name: v.Name, Boot: v.Boot, Addr: v.Addr, Fenced: v.Machines[v.Name].Fenced})}
 }
@@ -322,9 +324,10 @@ func (v view) join() Step {
 		case !l.Mounting || v.member(l.Name):
 		case !l.Prepared:
 			return Step{Verb: Prepare, Space: l.Name}
-		case len(s.Members) == 0:
+		case len(s.Members) == 0: // the first member creates the lockspace
 			return Step{Verb: Write, Record: v.withRound(l.Name, []int{v.me.ID}), Space: l.Name}
-		case slices.ContainsFunc(s.Nodes(), func(id int) bool { return !v.Machines[v.Node(id).Name].Online }): // all would stop and wait for it
+		case slices.ContainsFunc(s.Nodes(), func(id int) bool { return !v.Machines[v.Node(id).Name].Online }):
+			// Wait, because a new round would block all members until the offline one is back.
 		case s.Settled() || v.disabledRule == "L4":
 			return Step{Verb: Write, Record: v.withRound(l.Name, append(s.Nodes(), v.me.ID))}
 		}
@@ -332,8 +335,8 @@ func (v view) join() Step {
 	return Step{}
 }
 
-// Waits returns a warning that names the nodes for which a lockspace waits, or "". An unfinished round counts only if slow
-// is true.
+// Waits returns a warning that names the nodes for which a lockspace waits, or "". An offline member is always reported. An
+// unfinished round is reported only if slow is true, which means that the round has taken too long.
 func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	names := func(ids []int) (all []string) {
 		for _, id := range ids {

@@ -3,7 +3,7 @@
 // is a round: all members stop the lockspace, start it with the new list, and recover. The package must never drop a
 // member without proof that the member's boot has ended.
 //
-// It is pure; crm/service/dlm takes the steps. DESIGN.md has the rules L1 to L9.
+// This package does no I/O; crm/service/dlm executes the steps. The labels L1 to L9 refer to the safety rules in DESIGN.md.
 package lockspace
 
 import (
@@ -18,19 +18,19 @@ import (
 
 // Record is the state of all lockspaces. Its methods return changed copies.
 type Record struct {
-	// Version counts the changes. A node's ID and a round's number are the version that has created them.
+	// Version counts the changes. A new node's ID and a new round's number are the current version, so they are never reused.
 	Version int     `json:"version"`
 	Nodes   []Node  `json:"nodes,omitempty"`
 	Spaces  []Space `json:"spaces,omitempty"`
 }
 
-// Node is one boot of a machine on which controld has started.
+// Node is one boot of a machine on which controld, the resource agent that enables the DLM, has started.
 type Node struct {
 	ID   int        `json:"id"`
 	Name string     `json:"name"`
 	Boot string     `json:"boot"`
 	Addr netip.Addr `json:"addr"`
-	// Fenced is the time of the last fencing of the machine that did not end this boot, in Unix seconds.
+	// Fenced is the time of the machine's last fencing before this boot, in Unix seconds. Any other time means a new fencing.
 	Fenced int64 `json:"fenced,omitempty"`
 }
 
@@ -44,14 +44,14 @@ type Space struct {
 	Joiner   int      `json:"joiner,omitempty"`
 }
 
-// Journals reports whether the members' kernels know which journal each of the others has (L9).
+// Journals says whether the members' kernels know which GFS2 journal each member uses, and so can replay a dead member's (L9).
 type Journals string
 
-// The values of Journals.
+// The values of Journals. A kernel forgets who uses which journal during a recovery, until the recovery has reached all members.
 const (
 	Known  Journals = ""
-	Unsure Journals = "unsure" // a recovery may have begun, which forgets them until it has reached all members
-	Lost   Journals = "lost"   // a member has died meanwhile, so the others would skip its journal
+	Unsure Journals = "unsure" // a recovery may be in progress
+	Lost   Journals = "lost"   // a member has died during a recovery, so the others would not replay its journal
 )
 
 // Member is a node in a lockspace.
@@ -70,8 +70,8 @@ const (
 	Recovered Stage = "recovered" // it has restarted the lockspace, and its kernel has recovered
 )
 
-// Parse reads what [Record.String] wrote; "" is the empty record. It refuses what a later release may have added, because
-// a change would lose that.
+// Parse reads what [Record.String] wrote; "" is the empty record. It refuses unknown fields and values, which a later release
+// may have added, because this node would drop them when it writes the record back.
 func Parse(text string) (r Record, _ error) {
 	if text == "" {
 		return r, nil
@@ -79,10 +79,11 @@ func Parse(text string) (r Record, _ error) {
 	in := json.NewDecoder(strings.NewReader(text))
 	in.DisallowUnknownFields()
 	err := in.Decode(&r)
+	isInvalid := func(m Member) bool {
+		return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{Asked, Stopped, Recovered}, m.Stage)
+	}
 	for _, s := range r.Spaces {
-		if !slices.Contains([]Journals{Known, Unsure, Lost}, s.Journals) || slices.ContainsFunc(s.Members, func(m Member) bool {
-			return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{Asked, Stopped, Recovered}, m.Stage)
-		}) {
+		if !slices.Contains([]Journals{Known, Unsure, Lost}, s.Journals) || slices.ContainsFunc(s.Members, isInvalid) {
 			err = errors.New("lockspace " + s.Name + " has an unknown member or state")
 		}
 	}
@@ -120,7 +121,7 @@ func (s Space) Stage(node int) Stage {
 	return find(s.Members, func(m Member) bool { return m.Node == node }).Stage
 }
 
-// Nodes returns the members that are at one of these stages, or all.
+// Nodes returns the IDs of the members that are at one of these stages. Without arguments it returns all members.
 func (s Space) Nodes(stages ...Stage) (ids []int) {
 	for _, m := range s.Members {
 		if len(stages) == 0 || slices.Contains(stages, m.Stage) {
@@ -138,7 +139,7 @@ func (r Record) next() Record {
 	return Record{r.Version + 1, slices.Clone(r.Nodes), slices.Clone(r.Spaces)}
 }
 
-// withNode adds a node, which gets its number, or replaces the one that has its number.
+// withNode replaces the node that has n's ID. If there is none, it adds n with a new ID.
 func (r Record) withNode(n Node) Record {
 	r = r.next()
 	if i := slices.IndexFunc(r.Nodes, func(o Node) bool { return o.ID == n.ID }); i >= 0 {
@@ -155,7 +156,7 @@ func (r Record) withoutNode(id int) Record {
 	next := r.next()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool { return n.ID == id })
 	for _, s := range r.Spaces {
-		if s.Journals == Unsure && s.Stage(id) != "" && id != s.Joiner {
+		if s.Journals == Unsure && s.Stage(id) != "" && id != s.Joiner { // a joiner is exempt, because it cannot have written yet
 			s.Journals = Lost
 		}
 		next.begin(s, except(s.Nodes(), id))
@@ -163,7 +164,6 @@ func (r Record) withoutNode(id int) Record {
 	return next
 }
 
-// withRound begins a round with these members.
 func (r Record) withRound(name string, members []int) Record {
 	r = r.next()
 	r.begin(r.Space(name), members)
@@ -192,9 +192,9 @@ func (r Record) withStage(name string, node int, stage Stage) Record {
 	s.Members = slices.Clone(s.Members)
 	s.Members[slices.Index(s.Nodes(), node)].Stage = stage
 	switch {
-	case stage == Recovered: // no kernel finishes before all have been reached
+	case stage == Recovered: // no kernel finishes its recovery before the recovery has reached all members
 		s.Journals = Known
-	case s.Journals == Known && len(s.Nodes(Asked)) == 0: // all may start
+	case s.Journals == Known && len(s.Nodes(Asked)) == 0: // all members have stopped, so any of them may now begin the recovery
 		s.Journals = Unsure
 	}
 	return r

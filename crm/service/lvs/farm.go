@@ -11,8 +11,9 @@ import (
 	"systole/resources"
 )
 
-// FarmText summarizes the roles in a lamp-pair farm, such as "Visitors: a b c; files and database: b". It uses only the
-// CIB, and not the directors' health checks. It returns "" if the cluster has no farm.
+// FarmText summarizes the roles in a farm, the load-balanced web site of the template lamp-pair: which nodes serve visitors,
+// and which node is active, that is, has the database. An example is "Visitors: a b c; files and database: b". It uses only
+// the CIB, and not the directors' health checks. It returns "" if the cluster has no farm.
 func FarmText(s *status.Status) string {
 	farm, isFarm := catalog.FarmOf(s)
 	if !isFarm {
@@ -21,13 +22,15 @@ func FarmText(s *status.Status) string {
 	webs := slices.DeleteFunc(slices.Clone(farm.Webs), func(name string) bool {
 		n, _ := s.Node(name)
 		w := weightOf(s, n)
-		return w.Drain || w.Set && w.Number == 0 || isCutOff(n)
+		hasZeroWeight := w.Set && w.Number == 0
+		return w.Drain || hasZeroWeight || isCutOff(n)
 	})
 	phps := slices.DeleteFunc(slices.Clone(farm.PHPs), func(name string) bool {
 		n, _ := s.Node(name)
 		return isCutOff(n)
 	})
-	orActive := func(nodes []string) string { return cmp.Or(strings.Join(nodes, " "), farm.Active, "none") }
+	activeNode := cmp.Or(farm.Active, "none")
+	orActive := func(nodes []string) string { return cmp.Or(strings.Join(nodes, " "), activeNode) }
 	text := "Visitors: " + orActive(webs)
 	if farm.Active == "" || !hasAddress(s) {
 		text = "Visitors: none"
@@ -36,11 +39,12 @@ func FarmText(s *status.Status) string {
 		text += "; PHP: " + orActive(phps)
 	}
 	if farm.OwnsFiles {
-		return text + "; files and database: " + orActive(nil)
+		return text + "; files and database: " + activeNode
 	}
-	return text + "; database: " + orActive(nil)
+	return text + "; database: " + activeNode
 }
 
+// hasAddress reports false only if the farm's virtual IP is configured but stopped.
 func hasAddress(s *status.Status) bool {
 	vip, found := s.Resource(catalog.Lamp.ID(catalog.VIP))
 	return !found || vip.IsActive()

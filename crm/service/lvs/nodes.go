@@ -38,6 +38,5 @@ func nodesWith(s *status.Status, matches func(*status.Resource) bool) (names []s
 func isRealServer(r *status.Resource) bool { return isOfType(r, "realserver") }
 
 func isOfType(r *status.Resource, agent string) bool {
-	id := r.Config
-	return id != nil && id.Provider == "systole" && id.Type == agent
+	return r.Config != nil && r.Config.Provider == "systole" && r.Config.Type == agent
 }

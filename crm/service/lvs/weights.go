@@ -45,7 +45,7 @@ type Weight struct {
 	Why string `json:"why,omitempty"`
 }
 
-// String is the weight as the feed has it: drain, a number, or - for the configured one.
+// String formats the weight for crm lvs feed: "drain", a number, or "-" for the configured weight.
 func (w Weight) String() string {
 	switch {
 	case w.Drain:
@@ -56,9 +56,9 @@ func (w Weight) String() string {
 	return "-"
 }
 
-// Weights returns the weights of all nodes, sorted by name. A node is drained by [AttrDrain], in standby, maintenance
-// or shutdown, while one of its realserver resources is stopping, and when none of them runs, because it then lacks the
-// virtual IP. An active entrance resource counts as a realserver, because its node has the address itself.
+// Weights returns the weights of all nodes, sorted by name. A node is drained (gets no new connections) if [AttrDrain] is set,
+// or if it is in standby, maintenance or shutdown. It is also drained while a realserver resource is stopping on it, and if
+// none runs on it, because that resource provides the virtual IP. An active entrance resource provides the virtual IP too.
 func Weights(root *cib.Element, now time.Time) []Weight {
 	s := status.Unpack(root, now)
 	var ws []Weight
@@ -72,8 +72,9 @@ func Weights(root *cib.Element, now time.Time) []Weight {
 }
 
 func weightOf(s *status.Status, n *status.Node) Weight {
-	w := Weight{Node: n.Name, Why: drainReason(s, n)}
-	if w.Drain = w.Why != ""; w.Drain {
+	reason := drainReason(s, n)
+	w := Weight{Node: n.Name, Why: reason, Drain: reason != ""}
+	if w.Drain {
 		return w
 	}
 	if text := n.Attributes[AttrWeight]; text != "" {
@@ -99,17 +100,17 @@ func drainReason(s *status.Status, n *status.Node) string {
 	case n.Shutdown:
 		return "shutting down"
 	}
-	stopped, active := "", false // stopped is a realserver that was probed here, and is not active
+	stopped, hasVirtualIP := "", false // stopped is a realserver that was probed here, and is not active
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if isOfType(r, "entrance") && slices.Contains(r.Active, n.Index) {
-			active = true
+			hasVirtualIP = true
 		}
 		if !isRealServer(r) || r.Orphan {
 			continue
 		}
 		if slices.Contains(r.Active, n.Index) {
-			active = true
+			hasVirtualIP = true
 			if isTrue(n.Attributes[realserver.DrainAttribute+r.BaseID]) {
 				return r.BaseID + " is stopping"
 			}
@@ -117,7 +118,7 @@ func drainReason(s *status.Status, n *status.Node) string {
 			stopped = r.BaseID
 		}
 	}
-	if stopped != "" && !active {
+	if stopped != "" && !hasVirtualIP {
 		return stopped + " is not running"
 	}
 	return ""

@@ -1,9 +1,8 @@
 // Package metrics exposes a node to Prometheus: the series of ha_cluster_exporter,
 // by its names and labels, so that ready-made dashboards work, and Systole's own.
 //
-// Everything is computed from one [Source] at each scrape; the package keeps no
-// state and starts nothing. Labels are bounded by the configuration: nodes,
-// resources, constraints, node attributes.
+// Everything is computed from one [Source] at each scrape; the package keeps no state and starts nothing. Labels are bounded by
+// the configuration: nodes, resources, constraints, node attributes.
 package metrics
 
 import (
@@ -25,14 +24,14 @@ type Source struct {
 	Now time.Time
 	// CIB is the node's own copy; it need not be the newest.
 	CIB *cib.CIB
-	// Node is this node, DC the present one or "".
+	// Node is this node's name. DC is the name of the current DC (the coordinating node), or "".
 	Node, DC, Cluster, Version string
 	// Quorum is true if a majority of the voters follows a DC.
 	Quorum  bool
 	Servers []Server
-	// Pair is this node's state in a pair as people see it, "" if it is in none.
+	// Pair is this node's state in a two-node cluster, such as "together" or "alone"; "" in any other cluster.
 	Pair string
-	// Problems are those that are open.
+	// Problems are the open problems, and Conditions say whether each service is serving and ready for a failover.
 	Problems   []problem.Problem
 	Conditions []forecast.Conditions
 
@@ -41,7 +40,7 @@ type Source struct {
 	Term  uint64
 	// Commit and Applied are indexes of the log.
 	Commit, Applied uint64
-	// FsyncP99 is of the last writes of the log, Stalled the age of the write in flight.
+	// FsyncP99 is the 99th percentile of recent writes to the Raft log. Stalled is the age of the write in progress.
 	FsyncP99, Stalled time.Duration
 	Datagrams         Datagrams
 	FailedHandshakes  uint64
@@ -74,8 +73,7 @@ type Datagrams struct{ Sent, Received, Dropped, Refused uint64 }
 // maxScrapes bounds concurrent scrapes, because each one unpacks the whole CIB.
 const maxScrapes = 4
 
-// Handler answers /metrics from the source, with the Go runtime's and the
-// process's own series beside it.
+// Handler answers /metrics from the source, with the Go runtime's and the process's own series beside it.
 func Handler(source func() Source) http.Handler {
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(
@@ -86,7 +84,6 @@ func Handler(source func() Source) http.Handler {
 	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
 }
 
-// collector is a prometheus.Collector over a source.
 type collector struct{ source func() Source }
 
 // Describe implements prometheus.Collector.
@@ -103,7 +100,6 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// gather computes all series of a source.
 func gather(s Source) []prometheus.Metric {
 	out := &series{seen: map[string]bool{}}
 	began := time.Now()

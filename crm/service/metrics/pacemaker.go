@@ -14,7 +14,7 @@ import (
 	"systole/crm/status"
 )
 
-// The names, labels and values of ha_cluster_exporter's pacemaker collector.
+// These metrics have the names, labels and values of ha_cluster_exporter's pacemaker collector.
 var (
 	nodes             = gauge("ha_cluster_pacemaker_nodes", "The status of each node, one series for each possible status.", "node", "type", "status")
 	nodeAttributes    = gauge("ha_cluster_pacemaker_node_attributes", "The permanent and transient attributes of each node. Each attribute's value is reported as a label.", "node", "name", "value")
@@ -74,16 +74,15 @@ func pacemakerNode(out *series, n *status.Node, dc string) {
 		if !strings.HasPrefix(name, "#") { // #uname and the like are made up by the scheduler
 			value := n.Attributes[name]
 			if redact.Value(name, value) != value {
-				value = "" // anybody who reaches the address reads it
+				value = "" // hide secrets, because anybody who can reach the metrics address can read this
 			}
 			out.add(nodeAttributes, 1, n.Name, name, value)
 		}
 	}
 }
 
-// pacemakerResource adds a primitive: once for each node where it is active,
-// else once without a node. The instances of an anonymous clone share one name,
-// as the status displays have it.
+// pacemakerResource adds a primitive once for each node where it is active, or once without a node if it is stopped. The
+// instances of an anonymous clone share one name, as they do in "crm status".
 func pacemakerResource(out *series, s *status.Status, r *status.Resource) {
 	name := r.ID
 	if r.Instance != "" && !r.Unique {

@@ -5,8 +5,8 @@ import (
 	"systole/crm/problem"
 )
 
-// The list of problems, as "crm health" shows it. The words are in a series of their own, so that an alert of Prometheus
-// stays the same alert when they change.
+// These metrics list the problems that "crm health" shows. The descriptions are in a separate series, so that the labels of a
+// Prometheus alert, and thus its identity, stay the same when a description changes.
 var (
 	problemOpen  = gauge("systole_problem", "One series with the value 1 for each open problem known to this node. The severity label is warning or critical; the handling label is deliberate, recovering, retrying or needs-person.", "id", "kind", "severity", "handling")
 	problemInfo  = gauge("systole_problem_info", "The description of each open problem, as labels; always 1.", "id", "summary", "details")

@@ -29,7 +29,7 @@ type family struct {
 	kind prometheus.ValueType
 }
 
-// families are all that were made, for Describe.
+// families lists every metric that gauge and counter have declared.
 var families []*family
 
 func newFamily(kind prometheus.ValueType, name, help string, labels ...string) *family {

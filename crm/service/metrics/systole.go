@@ -11,8 +11,7 @@ import (
 	"systole/crm/quorum"
 )
 
-// The names of ha_cluster_exporter's corosync collector, filled from raft: one
-// vote for each voter, a majority is quorum.
+// These metrics have the names of ha_cluster_exporter's corosync collector. Their values come from Raft: each voter has one vote.
 var (
 	quorate     = gauge("ha_cluster_corosync_quorate", "Whether this node is part of a cluster with quorum.")
 	quorumVotes = gauge("ha_cluster_corosync_quorum_votes", "The number of votes that are expected, present, and needed for quorum.", "type")
@@ -24,7 +23,7 @@ var (
 	scrapeSuccess = gauge("ha_cluster_scrape_success", "Whether a collector succeeded.", "collector")
 )
 
-// Systole's own.
+// These metrics exist only in Systole.
 var (
 	info           = gauge("systole_info", "Information about this node; always 1.", "cluster", "node", "version")
 	isDC           = gauge("systole_is_dc", "Whether this node is the DC.")
@@ -42,7 +41,6 @@ var (
 	beatAge        = gauge("systole_beat_age_seconds", "Time since the DC last heard from each node; reported only by the DC.", "node")
 )
 
-// systoleMetrics adds the metrics that only Systole has.
 func systoleMetrics(out *series, s Source) {
 	out.add(info, 1, s.Cluster, s.Node, s.Version)
 	out.add(isDC, boolValue(s.DC != "" && s.DC == s.Node))

@@ -22,16 +22,16 @@ import (
 	"systole/resources/executor"
 )
 
-// Lookup finds an agent, as executor.Config has it.
+// Lookup finds a resource agent by its ID. It has the type of executor.Config.Lookup.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
 // Node is what the Guard needs from the running node.
 type Node interface {
 	resources.Lease
 	CIB() *cib.CIB
-	CatchUp(context.Context)
-	Manages(instance string) bool
-	Active() []*executor.Active
+	CatchUp(context.Context)      // waits until CIB has every committed change
+	Manages(instance string) bool // false in maintenance, and for an unmanaged resource
+	Active() []*executor.Active   // the resources that the executor has on this node
 	// Departed reports whether the node has left its cluster, or was removed from it.
 	Departed() bool
 }
@@ -45,23 +45,23 @@ type Config struct {
 	Log            *slog.Logger
 }
 
-// Guard keeps this node's services off the files beneath the cluster's mount points. Make it with [New], have the executor get its agents
-// from [Guard.Lookup], and call [Guard.Run] once to maintain systemd's drop-ins. It is safe for concurrent use.
+// Guard keeps this node's services from using the local files beneath the cluster's mount points. The executor must get its
+// agents from [Guard.Lookup]. Call [Guard.Run] once to maintain systemd's drop-ins. A Guard is safe for concurrent use.
 type Guard struct {
 	cfg Config
 
-	reading sync.Mutex               // held while known is made
+	reading sync.Mutex               // held while known is recomputed
 	known   atomic.Pointer[services] // the cache of the method services
-	dropIns chan *systemd.Guards     // a lock that a context can give up on: receive the value to use it
+	dropIns chan *systemd.Guards     // holds one value, and serves as a lock whose wait can be cancelled
 	fault   atomic.Pointer[error]    // the result of the last update of the drop-ins
 }
 
 // services are the services of one configuration, with their units and mounts.
 type services struct {
 	all     []readiness.Service
-	units   []string
+	units   []string        // the systemd unit of each service in all
 	guarded map[string]bool // the units that depend on a file system
-	config  *cib.Element
+	config  *cib.Element    // the configuration that the other fields were read from
 }
 
 // New makes a Guard. It does not use the Node yet.
@@ -77,8 +77,8 @@ func (g *Guard) services() (s *services) {
 	g.reading.Lock()
 	defer g.reading.Unlock()
 	doc := g.cfg.Node.CIB()
-	if s = g.known.Load(); s.config == doc.Configuration() {
-		return s
+	if cached := g.known.Load(); cached.config == doc.Configuration() {
+		return cached
 	}
 	s = &services{config: doc.Configuration(), guarded: map[string]bool{}}
 	defer g.known.Store(s)
@@ -154,6 +154,7 @@ func (g *Guard) Strays(ctx context.Context, resource string) ([]string, error) {
 	return units, err
 }
 
+// family returns a service's unit, and the units that it activates or consists of.
 func (g *Guard) family(ctx context.Context, s readiness.Service) ([]systemd.Member, error) {
 	if s.Unit() == "" {
 		return nil, nil

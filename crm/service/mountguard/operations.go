@@ -19,12 +19,12 @@ import (
 // This file wraps the agents. Before a mount, a start or a stop, it ends any server that uses the local files beneath a
 // mount point, because such a server could damage the cluster's file system.
 
-const waitPollInterval = 20 * time.Millisecond
+const waitPollInterval = 20 * time.Millisecond // how often the executor is polled while waiting for another operation
 
 // Lookup returns an agent for the executor, wrapped with the checks of this file.
 func (g *Guard) Lookup(id resources.AgentID) (resources.Agent, error) {
 	a, err := g.cfg.Lookup(id)
-	if err != nil || risk.Of(id) == risk.Address { // nothing may delay an address
+	if err != nil || risk.Of(id) == risk.Address { // a virtual IP needs no file system, and must never be delayed
 		return a, err
 	}
 	if w, watches := a.(resources.Watcher); watches {
@@ -44,7 +44,7 @@ type guardedWatcher struct {
 	resources.Watcher
 }
 
-// Execute runs the operation once no stray server is in its way.
+// Execute runs the operation after ending any stray server: one that runs on the local files beneath a mount point.
 func (a guarded) Execute(ctx context.Context, op resources.Op) resources.Result {
 	var err error
 	switch {
@@ -70,8 +70,8 @@ func withTimeShare(ctx context.Context, parts time.Duration) (context.Context, c
 	return context.WithTimeout(ctx, left/parts)
 }
 
-// beforeMount stops, in reverse order, the services that run without the file system, and then kills what still uses the
-// local files.
+// beforeMount runs before a file system is mounted. It stops the dependent services that are already running, such as a
+// database that was started by hand, in reverse order. Then it kills any server that still uses the local files.
 func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	var dependents []readiness.Service
 	ties := map[string]readiness.Tie{}
@@ -85,10 +85,10 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	if dependents == nil || dir == "" {
 		return nil
 	}
-	graceCtx, cancel := withTimeShare(ctx, 2)
+	graceCtx, cancel := withTimeShare(ctx, 2) // half of the timeout is for clean stops, the rest for killing and mounting
 	defer cancel()
 	g.write(graceCtx, "")
-	before, err := filesystem.LookBeneath(ctx, dir, filesystem.Servers{})
+	before, err := filesystem.LookBeneath(ctx, dir, filesystem.Servers{}) // only checks whether dir is mounted
 	if before.Mounted {
 		before, err = g.findBeneath(ctx, dir, risk.IsDatabase, dependents...)
 	}
@@ -102,15 +102,17 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	}
 	for _, s := range dependents {
 		id := s.Probe.Resource
+		// The scheduler does not order a dependent's stop before this mount, so wait for a stop that is running, or that
+		// must follow because the service is Stacked: both ordered after the file system and colocated with it.
 		stopping := func() bool {
-			return g.inFlight(id, resources.ActionStop) || g.runs(id) && ties[id] == readiness.Stacked
+			return g.inFlight(id, resources.ActionStop) || (g.runs(id) && ties[id] == readiness.Stacked)
 		}
 		if !g.cfg.Node.Manages(id) {
 			continue
 		}
-		wake.Until(graceCtx, waitPollInterval, func() bool { return !stopping() }) // the scheduler does not order its stop before this start
+		wake.Until(graceCtx, waitPollInterval, func() bool { return !stopping() })
 		if g.runs(id) || stopping() {
-			continue
+			continue // the cluster controls this service, so leave it to the scheduler
 		}
 		if err := g.evict(ctx, graceCtx, s); err != nil {
 			return fmt.Errorf("%s was not mounted: %w", dir, err)
@@ -151,7 +153,8 @@ func (g *Guard) awaitMounts(ctx context.Context, s readiness.Service) {
 	}
 }
 
-// beforeStop kills a server that runs beneath its mount, so that it gets no clean shutdown. It never fails the stop.
+// beforeStop kills a server that uses files hidden by its mount, because a clean shutdown would write to the shared disk.
+// It never fails the stop.
 func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
 	ctx, cancel := withTimeShare(ctx, 4)
 	defer cancel()
@@ -179,7 +182,8 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 // programs selects processes by name. nil selects none, which avoids a scan of all processes.
 type programs = func(name string) bool
 
-// adoptable selects the databases that an agent might mistake for its own: all of them, unless it is known to run something else.
+// adoptable selects the programs that an agent might mistake for its own server: all databases, unless the agent is known to
+// run another kind of server.
 func adoptable(agent resources.AgentID) programs {
 	kind := risk.Server(agent).Kind
 	runsOtherServer := kind != "" && kind != servers.Database
@@ -190,7 +194,7 @@ func adoptable(agent resources.AgentID) programs {
 	return risk.IsDatabase
 }
 
-// findBeneath finds the processes of the services' units, and of some programs, that use the files beneath a mount point.
+// findBeneath finds the processes that use the files beneath dir. It examines the services' units, and the programs in also.
 func (g *Guard) findBeneath(
 	ctx context.Context, dir string, also programs, of ...readiness.Service,
 ) (filesystem.Beneath, error) {
@@ -261,8 +265,8 @@ func stopError(stop resources.Op, res resources.Result) error {
 	return fmt.Errorf("%s is running outside the cluster's control, and its stop failed (%s); stop it by hand", stop.Resource, res.Reason)
 }
 
-// answersProbe reports whether a probe finds the service running. A failed probe counts as no: many fail without their file
-// system.
+// answersProbe reports whether the agent's probe finds the service running. A failed probe counts as not running, because many
+// probes fail without the file system. Systemd resources are not probed, because the callers check their units directly.
 func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	if s.Probe.Agent.Class == resources.ClassSystemd {
 		return false
@@ -273,7 +277,8 @@ func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	return !res.Failed(s.Probe) && res.Status == resources.StatusDone && res.Code != resources.NotRunning
 }
 
-// execute runs an operation with its own resource's process mark, by which an agent finds the systemd scope of its service.
+// execute runs an operation of another resource than the one that ctx belongs to. It replaces the process mark in ctx (the
+// tag on a resource's processes), because the agent finds the systemd scope of its service by that mark.
 func (g *Guard) execute(ctx context.Context, op resources.Op) resources.Result {
 	agent, err := g.cfg.Lookup(op.Agent)
 	if err != nil {

@@ -28,19 +28,18 @@ type File struct {
 // missingFile is the last file of a node's archive. It has the sentences of [Part.Missing], one per line.
 const missingFile = "missing.txt"
 
-// packer writes a tar archive, file by file.
 type packer struct {
 	out     *tar.Writer
-	at      time.Time           // of all files
+	at      time.Time           // the modification time of all files
 	hide    func(string) string // redacts secrets from error messages; may be nil
 	missing strings.Builder     // the content of missingFile
-	failed  error               // of the archive itself: nothing more is written
+	failed  error               // the first error in writing the archive; nothing is written after it
 }
 
-// add writes a file, unless it is empty. If problem is not nil, it is recorded for missingFile.
-func (p *packer) add(name string, data []byte, problem error) {
-	if problem != nil {
-		text := problem.Error()
+// add writes a file, unless it is empty. collectErr says why the data is missing or incomplete, and is recorded for missingFile.
+func (p *packer) add(name string, data []byte, collectErr error) {
+	if collectErr != nil {
+		text := collectErr.Error()
 		if p.hide != nil {
 			text = p.hide(text)
 		}
@@ -49,7 +48,8 @@ func (p *packer) add(name string, data []byte, problem error) {
 	if len(data) == 0 || p.failed != nil {
 		return
 	}
-	if p.failed = p.out.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data)), ModTime: p.at}); p.failed == nil {
+	p.failed = p.out.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data)), ModTime: p.at})
+	if p.failed == nil {
 		_, p.failed = p.out.Write(data)
 	}
 }
@@ -104,8 +104,8 @@ func Below(w io.Writer, name string, packed io.ReadCloser) error {
 	return errors.Join(p.failed, p.out.Close())
 }
 
-// addNode copies the files of a node's archive into the directory below. Errors are recorded in the returned Part.
-func (p *packer) addNode(below, node string, ask func(node string) (io.ReadCloser, error)) Part {
+// addNode copies the files of a node's archive into dir, which ends with a slash. Errors are recorded in the returned Part.
+func (p *packer) addNode(dir, node string, ask func(node string) (io.ReadCloser, error)) Part {
 	part := Part{Node: node}
 	body, err := ask(node)
 	if err != nil {
@@ -130,8 +130,8 @@ func (p *packer) addNode(below, node string, ask func(node string) (io.ReadClose
 			part.Missing = strings.Split(strings.TrimSpace(string(data)), "\n")
 			continue
 		}
-		file := path.Clean("/" + h.Name)[1:]
-		p.add(below+file, data, nil)
+		file := path.Clean("/" + h.Name)[1:] // a name with ".." must not escape from dir
+		p.add(dir+file, data, nil)
 		part.Files = append(part.Files, File{file, len(data)})
 	}
 }

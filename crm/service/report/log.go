@@ -12,7 +12,6 @@ import (
 	"time"
 )
 
-// journalTimeout bounds the reading of the journal.
 const journalTimeout = 20 * time.Second
 
 // DaemonLog returns the log of the daemon that calls it: the journal, or the file that its standard error goes to.
@@ -31,10 +30,10 @@ func DaemonLog(ctx context.Context, s Span, limit int) ([]byte, error) {
 	at := func(t time.Time) string { return fmt.Sprintf("@%d", t.Unix()) }
 	cmd := exec.CommandContext(ctx, journalctl, "--unit=systoled", "--since="+at(s.From), "--until="+at(s.To.Add(time.Second)), "--output=short-iso-precise", "--no-pager", "--quiet")
 	out := &tail{limit: limit}
-	var problem bytes.Buffer
-	cmd.Stdout, cmd.Stderr = out, &problem
+	var stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = out, &stderr
 	if err := cmd.Run(); err != nil {
-		return out.data(), fmt.Errorf("journalctl: %w: %s", err, strings.TrimSpace(problem.String()))
+		return out.data(), fmt.Errorf("journalctl: %w: %s", err, strings.TrimSpace(stderr.String()))
 	}
 	return out.data(), nil
 }

@@ -1,10 +1,8 @@
-// Package report collects diagnostic data for a period of time from all reachable nodes
-// into one archive that can be shared.
+// Package report collects diagnostic data for a period of time from all reachable nodes into one archive that can be shared.
 //
-// Each node packs its own data ([Local]), and forwards what the others pack ([Server]); [Write] makes
-// the archive, with a list of what is in it and of who is missing. Nobody holds more than one file of it.
-//
-// Keys and certificates are never read. Values that are secret (crm/redact) are in no file.
+// Each node packs its own data ([Local]), and relays the archives of other nodes ([Server]). [Write] merges them, and adds a
+// table of contents that also lists what is missing. Only one file is in memory at a time. Keys and certificates are never
+// read, and secret values (crm/redact) are removed from all files.
 package report
 
 import (
@@ -53,12 +51,12 @@ type Local struct {
 // Pack writes this node's data as a tar archive. It lists what it cannot collect in missingFile, and goes on with the rest.
 func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 	p := packer{out: tar.NewWriter(w), at: time.Now()}
-	now, err := l.Backend.CIB(ctx, true)
+	current, err := l.Backend.CIB(ctx, true)
 	var root *cib.Element
 	if err == nil {
-		root, err = cib.Parse([]byte(now.XML))
+		root, err = cib.Parse([]byte(current.XML))
 	}
-	if err != nil { // without it nobody knows what is secret
+	if err != nil { // without the CIB, the secrets cannot be identified, so nothing else may be included
 		p.add("everything", nil, fmt.Errorf("the CIB cannot be read: %w", err))
 		return p.close()
 	}
@@ -90,9 +88,9 @@ func (l Local) inputs(ctx context.Context, s Span, hide redactor, p *packer) {
 	}
 	slices.SortFunc(files, func(a, b api.InputFile) int { return b.Time.Compare(a.Time) })
 	files = slices.DeleteFunc(files, func(f api.InputFile) bool { return f.Time.After(s.To) })
-	room := maxInputBytes
+	bytesLeft := maxInputBytes
 	for i, f := range files {
-		if i == maxInputs || room < 0 {
+		if i == maxInputs || bytesLeft < 0 {
 			p.add("inputs", nil, errors.New("there are too many scheduler inputs, so the report includes only the most recent ones; specify a shorter period"))
 			return
 		}
@@ -107,7 +105,7 @@ func (l Local) inputs(ctx context.Context, s Span, hide redactor, p *packer) {
 			continue
 		}
 		clean := hide.document(root)
-		room -= len(clean)
+		bytesLeft -= len(clean)
 		p.add(name, clean, nil)
 		if f.Time.Before(s.From) {
 			return

@@ -33,7 +33,7 @@ const (
 	packTimeout = time.Minute
 )
 
-// Question asks for the part of one node, as a tar archive. No name means the node that is asked.
+// Question asks for one node's part of the report, as a tar archive. An empty Node means the node that receives the request.
 type Question struct {
 	Span
 	Node string `json:"node,omitempty"`

@@ -2,7 +2,7 @@
 // [Route], which both ends use. Only members of the cluster are answered, unless the route says otherwise: a certificate
 // alone must never grant secrets or administration.
 //
-// The requests of crm/node itself, such as orders, have another wire format; see crm/node/rpc.go.
+// The requests of crm/node itself, such as the DC's orders to run operations, have another wire format; see crm/node/rpc.go.
 package rpc
 
 import (

@@ -15,7 +15,7 @@ import (
 // Reference is what the CIB has in place of a secret value.
 const Reference = redact.Reference
 
-// Lookup finds an agent, as executor.Config has it.
+// Lookup finds a resource agent by its ID. It has the type of executor.Config.Lookup.
 type Lookup func(resources.AgentID) (resources.Agent, error)
 
 // Agents wraps the agents of lookup, so that their operations get the secrets' values and their output is redacted.
@@ -33,7 +33,7 @@ func (s *Server) Agents(lookup Lookup) Lookup {
 	}
 }
 
-// agent is an agent that gets its secrets.
+// agent wraps a resource agent, and inserts the secrets into the parameters of its operations.
 type agent struct {
 	resources.Agent
 	secrets *Server
@@ -42,7 +42,7 @@ type agent struct {
 // Execute runs the operation with its secrets.
 func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return a.secrets.WithSecrets(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
-		if len(missing) > 0 && op.Action != resources.ActionStop {
+		if len(missing) > 0 && op.Action != resources.ActionStop { // try a stop anyway: a failed stop gets the node fenced
 			return resources.Result{Status: resources.StatusNoSecrets, Code: resources.ErrConfigured, Reason: fmt.Sprintf(
 				"secret \"%s\" of %s is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup %[2]s\"",
 				strings.Join(missing, `", "`), baseID(op.Resource))}
@@ -56,13 +56,15 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // named in missing. It redacts the secrets from the result, and also the values of parameters with names such as "password".
 func (s *Server) WithSecrets(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
-	return redact.Result(redactResult(run(resolved, missing), params, resolved), redact.Among(params, nil))
+	result := run(resolved, missing)
+	result = redactResult(result, params, resolved)
+	return redact.Result(result, redact.Among(params, nil))
 }
 
-// watcher is an agent that also watches.
+// watcher is the wrapper for an agent that also implements resources.Watcher.
 type watcher struct{ agent }
 
-// Watch watches with the secrets.
+// Watch calls the agent's Watch with the secrets inserted.
 func (a watcher) Watch(ctx context.Context, op resources.Op) bool {
 	op.Params, _ = a.secrets.resolve(ctx, op.Resource, op.Params)
 	return a.Agent.(resources.Watcher).Watch(ctx, op)

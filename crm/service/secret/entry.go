@@ -27,18 +27,18 @@ type Entry struct {
 	Key
 	Value   cluster.Secret `json:"value,omitempty"`
 	Deleted bool           `json:"deleted,omitempty"`
-	Version uint64         `json:"version"`
-	Writer  string         `json:"writer"`
+	Version uint64         `json:"version"` // the time of the change in microseconds; see set.next
+	Writer  string         `json:"writer"`  // the node on which the change was made
 }
 
-// Bounds of what is kept: a parameter must fit into an environment.
+// Limits of the stored secrets. A value must fit into an environment variable, which is how an agent receives it.
 const (
 	maxValue   = 64 << 10
 	maxEntries = 10_000
 	maxName    = 255
 )
 
-// Check refuses what cannot be a secret of a resource.
+// Check returns an error if the resource or parameter name is invalid.
 func (k Key) Check() error {
 	for _, name := range []string{k.Resource, k.Parameter} {
 		if name == "" || len(name) > maxName || strings.ContainsAny(name, "/\x00 \t\r\n") {
@@ -60,14 +60,14 @@ func (e Entry) check() error {
 
 // newer reports whether a supersedes b. The last writer wins, and ties are broken in the same way on every node.
 func newer(a, b Entry) bool {
-	gone := func(e Entry) int {
+	deletedRank := func(e Entry) int {
 		if e.Deleted {
 			return 1
 		}
 		return 0
 	}
 	return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Writer, b.Writer),
-		cmp.Compare(gone(a), gone(b)), bytes.Compare(a.Value, b.Value)) > 0
+		cmp.Compare(deletedRank(a), deletedRank(b)), bytes.Compare(a.Value, b.Value)) > 0
 }
 
 // set holds all entries by key. It is immutable: merge returns a new set.
@@ -112,7 +112,7 @@ func (s set) versions() []Entry {
 	return out
 }
 
-// newerThan returns the entries that a node with the known versions lacks.
+// newerThan returns the entries that another node lacks, given its versions. Equal versions from different writers are sent too.
 func (s set) newerThan(known []Entry) (out []Entry) {
 	theirs := map[Key]Entry{}
 	for _, e := range known {
@@ -127,7 +127,6 @@ func (s set) newerThan(known []Entry) (out []Entry) {
 	return out
 }
 
-// list returns the entries sorted by key.
 func (s set) list() []Entry {
 	return slices.SortedFunc(maps.Values(s), func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Parameter, b.Parameter))

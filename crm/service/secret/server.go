@@ -65,7 +65,7 @@ const (
 	peerTimeout = 5 * time.Second
 )
 
-// others returns the names of all other nodes. A witness keeps the secrets too: it may be the survivor.
+// others returns the names of all other nodes. That includes witnesses (nodes that only vote), whose copy may be the last one.
 func (s *Server) others() (names []string) {
 	for _, m := range s.o.Members() {
 		if m.Name != s.o.Node {
@@ -75,7 +75,7 @@ func (s *Server) others() (names []string) {
 	return names
 }
 
-// pull asks all others for newer entries. One that does not answer is asked again later.
+// pull fetches newer entries from all other nodes. Errors are only logged, because Run pulls again later.
 func (s *Server) pull(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -95,7 +95,7 @@ func (s *Server) pull(ctx context.Context) {
 	wait.Wait()
 }
 
-// push sends entries to all others and names those that did not take them.
+// push sends entries to all other nodes, and returns the names of the nodes that did not accept them.
 func (s *Server) push(ctx context.Context, entries []Entry) (late []string) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -152,7 +152,7 @@ type Value struct {
 
 // set stores a user's change here, and pushes it to all other nodes.
 func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
-	s.pull(ctx) // so that the version is above all that can be known
+	s.pull(ctx) // so that the new version is higher than that of any change on a reachable node
 	_, known := s.o.Vault.Get(c.Key)
 	if c.Delete && !known {
 		return Spread{}, notSet(c.Key)
@@ -169,22 +169,22 @@ func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 	return Spread{late}, nil
 }
 
-// event returns the history event for the change. known is true if the secret existed before.
-func (c Change) event(by api.Peer, known bool) command.Told {
+// event returns the history event for the change. existed is true if the secret was set before.
+func (c Change) event(by api.Peer, existed bool) command.Told {
 	t := command.Told{Kind: string(api.EventChange), Time: time.Now(), User: by.User}
-	did, what := "set", fmt.Sprintf("secret %q of %s", c.Parameter, c.Resource)
+	verb, object := "set", fmt.Sprintf("secret %q of %s", c.Parameter, c.Resource)
 	switch {
 	case c.Resource != Accounts:
 		t.Resources = []string{c.Resource}
-	case known:
-		did, what = "changed the password of", "console account "+c.Parameter
+	case existed:
+		verb, object = "changed the password of", "console account "+c.Parameter
 	default:
-		did, what = "created", "console account "+c.Parameter
+		verb, object = "created", "console account "+c.Parameter
 	}
 	if c.Delete {
-		did = "deleted"
+		verb = "deleted"
 	}
-	t.Text = fmt.Sprintf("%s %s %s", by.Called(), did, what)
+	t.Text = fmt.Sprintf("%s %s %s", by.Called(), verb, object)
 	return t
 }
 
@@ -204,6 +204,7 @@ func (s *Server) list(ctx context.Context, resource string) (all []Listed, _ err
 	return all, nil
 }
 
+// get returns a secret. If the local vault lacks it, get pulls from the other nodes and tries again.
 func (s *Server) get(ctx context.Context, k Key) (Value, error) {
 	v, err := s.here(ctx, k)
 	if err != nil {
@@ -226,7 +227,7 @@ func (s *Server) sync(ctx context.Context, _ struct{}) (Spread, error) {
 	return Spread{s.push(ctx, s.o.Vault.snapshot().list())}, nil
 }
 
-// Sync exchanges secrets with all other nodes. It fails if this node has some, and no other has taken them.
+// Sync exchanges secrets with all other nodes. It fails if this node has secrets, and no other node has accepted them.
 func (s *Server) Sync(ctx context.Context) error {
 	spread, err := s.sync(ctx, struct{}{})
 	if len(s.o.Vault.snapshot()) > 0 && len(spread.Late) == len(s.others()) {
@@ -239,41 +240,36 @@ func notSet(k Key) error {
 	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %q: set it with \"crm resource secret set\"", k.Resource, k.Parameter)}
 }
 
-// Admin changes secrets through a running daemon; it is a thin client of
-// [Server.AdminHandler].
+// Admin is the client of [Server.AdminHandler]. It reads and changes secrets through a running daemon.
 type Admin struct{ API *api.Client }
 
 // Set sets or deletes a secret on all nodes.
 func (a Admin) Set(ctx context.Context, c Change) (Spread, error) {
-	var out Spread
-	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"set", c, &out)
-	return out, err
+	return post[Spread](ctx, a, "set", c)
 }
 
 // Get returns a secret's value.
 func (a Admin) Get(ctx context.Context, k Key) (Value, error) {
-	var out Value
-	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"get", k, &out)
-	return out, err
+	return post[Value](ctx, a, "get", k)
 }
 
 // Here returns a secret from the local vault only. It asks no other node, so a missing secret takes no longer than a known one.
 func (a Admin) Here(ctx context.Context, k Key) (Value, error) {
-	var out Value
-	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"here", k, &out)
-	return out, err
+	return post[Value](ctx, a, "here", k)
 }
 
 // List returns the secrets of a resource, in the order of their names.
-func (a Admin) List(ctx context.Context, resource string) (all []Listed, _ error) {
-	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"list", resource, &all)
-	return all, err
+func (a Admin) List(ctx context.Context, resource string) ([]Listed, error) {
+	return post[[]Listed](ctx, a, "list", resource)
 }
 
-// Sync sends everything to all nodes.
+// Sync makes the daemon pull from all nodes, and then push all its secrets to them.
 func (a Admin) Sync(ctx context.Context) (Spread, error) {
-	var out Spread
-	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"sync", struct{}{}, &out)
+	return post[Spread](ctx, a, "sync", struct{}{})
+}
+
+func post[Out any](ctx context.Context, a Admin, verb string, in any) (out Out, err error) {
+	err = a.API.Do(ctx, http.MethodPost, AdminPrefix+verb, in, &out)
 	return out, err
 }
 

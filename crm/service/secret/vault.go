@@ -1,9 +1,8 @@
 // Package secret stores the resource parameters that must not be in the CIB, such as passwords. The CIB has the
 // reference "lrm://" instead. Every node has the value, and inserts it when it calls the agent ([Server.Agents]).
 //
-// [Vault] owns the set and its file, sealed with the cluster key. [Server]
-// spreads changes between nodes over the cluster's TLS. DESIGN.md has the
-// reasons. No value is ever logged, printed by %v, or part of an error.
+// [Vault] holds the secrets and their file, which is encrypted with the cluster key. [Server] replicates changes between the
+// nodes over TLS. No value is ever logged, printed by %v, or part of an error.
 package secret
 
 import (
@@ -32,7 +31,7 @@ type Vault struct {
 	path string
 
 	mu     sync.Mutex // guards the rest, and the order of writes
-	keys   [][]byte   // cluster keys, the one to seal with first
+	keys   [][]byte   // the cluster keys; the first one encrypts, and all of them decrypt
 	all    set
 	mirror io.Writer // gets every change; may be nil
 }
@@ -127,8 +126,8 @@ func (v *Vault) mergeAndSave(entries []Entry) (changed bool, err error) {
 	return true, nil
 }
 
-// Mirror writes all secrets to w in plain text, and then every change, for the deputy process. w must be in memory, and
-// never block.
+// Mirror writes all secrets to w in plain text, and then every change. The reader is the deputy, a helper process that stops
+// the resources if the daemon dies. w must be in memory, and must never block.
 func (v *Vault) Mirror(w io.Writer) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -148,7 +147,7 @@ func Mirrored(r io.Reader) *Vault {
 		all = append(all, entries...)
 	}
 	v := &Vault{}
-	v.all, _, _ = v.all.merge(all) // each has been merged before
+	v.all, _, _ = v.all.merge(all) // cannot fail, because the writer has validated each entry
 	return v
 }
 
@@ -197,7 +196,7 @@ func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 // Import puts what [Vault.Export] gave into the vault of a cluster directory.
 func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 	var entries []Entry
-	if json.Unmarshal(plain, &entries) != nil { // whose error would quote it
+	if json.Unmarshal(plain, &entries) != nil { // the decoder's error is dropped, because it could quote a secret
 		return errors.New("cannot read the secrets, because they were written by a different release of Systole")
 	}
 	v, _, err := Open(Dir(clusterDir), keys)
@@ -243,7 +242,7 @@ func unseal(b []byte, keys [][]byte) (entries []Entry, err error) {
 		if err != nil {
 			continue
 		}
-		if json.Unmarshal(text, &entries) != nil { // whose error would quote it
+		if json.Unmarshal(text, &entries) != nil { // the decoder's error is dropped, because it could quote a secret
 			return nil, errors.New("it was written by a different release")
 		}
 		return entries, nil

@@ -46,18 +46,18 @@ func (s *Server) AdminHandler() http.Handler {
 	return mux
 }
 
-// askCluster validates on this node first. What is neither accepted nor refused here goes to the other nodes, and the
-// highest verdict wins. It stops waiting as soon as all of those resources are accepted.
+// askCluster validates on this node first. A resource that is neither accepted nor refused here, for example because its agent
+// is not installed, is sent to all other nodes, and the highest [Verdict] wins. The wait ends early once all are accepted.
 func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, totalTimeout)
 	defer cancel()
 	answers := s.o.Ask(ctx, qs)
-	undecided := map[string]int{} // into answers
-	var again []Question
+	undecided := map[string]int{} // the index in answers, by resource
+	var forwarded []Question
 	for i, a := range answers {
 		if a.Verdict < Refused {
 			undecided[a.Resource] = i
-			again = append(again, qs[i])
+			forwarded = append(forwarded, qs[i])
 		}
 	}
 	var others []string
@@ -71,20 +71,20 @@ func (s *Server) askCluster(ctx context.Context, qs []Question) ([]Answer, error
 	}
 	ctx, cancelPeers := context.WithTimeout(ctx, peerTimeout)
 	defer cancelPeers()
-	replies := make(chan []Answer, len(others)) // nobody waits for those that come too late
+	replies := make(chan []Answer, len(others)) // buffered, so that a late reply does not block its goroutine
 	for _, node := range others {
 		go func() {
-			there, err := askRoute.Ask(ctx, s.o.Peers, node, again)
+			peerAnswers, err := askRoute.Ask(ctx, s.o.Peers, node, forwarded)
 			if err != nil {
-				there = nil // it is down, or runs an older release
+				peerAnswers = nil // it is down, or runs an older release
 			}
-			replies <- there
+			replies <- peerAnswers
 		}()
 	}
 	for range others {
 		select {
-		case there := <-replies:
-			for _, a := range there {
+		case peerAnswers := <-replies:
+			for _, a := range peerAnswers {
 				i, asked := undecided[a.Resource]
 				if asked && a.Verdict > answers[i].Verdict {
 					answers[i] = a

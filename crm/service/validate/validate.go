@@ -1,10 +1,8 @@
-// Package validate asks resource agents to validate parameters before the
-// cluster gets them: parameters that the agent rejects would fail on every node, and a stop that
-// fails gets nodes fenced.
+// Package validate asks resource agents to validate parameters before they are committed to the cluster. Parameters that the
+// agent rejects would fail on every node, and a stop that fails gets the node fenced.
 //
-// The agent's own validate-all answers, on this node or, where the agent or what it
-// needs is not here, on another one. Nothing is started and nothing is changed. [Server]
-// runs in the daemon and has no state.
+// It runs the agent's validate-all action on this node or, if the agent or something that it needs is missing here, on other
+// nodes. Nothing is started or changed. [Server] runs in the daemon and has no state.
 package validate
 
 import (
@@ -106,7 +104,7 @@ func (l Local) askAgent(ctx context.Context, q Question) Answer {
 		a.Verdict, a.Reason = Fine, ""
 	case res.Code != resources.ErrConfigured && res.Code != resources.ErrArgs:
 		a.Verdict = Inconclusive
-	case l.Native(q.Agent) || !l.probeSucceeds(ctx, agent, op):
+	case l.Native(q.Agent) || !l.probeSucceeds(ctx, agent, op): // "not configured": from a script, that is final only if a probe fails too
 		a.Verdict = Refused
 	default:
 		a.Verdict = Inconclusive

@@ -12,7 +12,8 @@ import (
 	"systole/resources"
 )
 
-// This file runs the claim command of one address, for as long as this node holds the address.
+// This file runs the claim command of one address, for as long as this node holds the address. The command asks the hosting
+// provider to route the address to this node. It may run only while the node has its lease, the permission to run resources.
 
 const (
 	// leaseCheckInterval bounds how long a command keeps running after the lease has expired.
@@ -30,7 +31,7 @@ type heldAddress struct {
 
 	cancel     context.CancelFunc
 	ended      chan struct{}                   // closed when run has returned
-	reunited   chan struct{}                   // signals that the cluster is connected again
+	reunited   chan struct{}                   // signals that a lost node is back, and may have moved the route meanwhile
 	unanswered atomic.Bool                     // other nodes get no answer from the address
 	problem    atomic.Pointer[problem.Problem] // nil unless the last command has failed
 
@@ -58,12 +59,12 @@ func (h *heldAddress) run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		apart := h.cfg.Node.Apart()
+		apart := h.cfg.Node.Apart() // the other node of a two-node cluster is unreachable
 		h.schedule.followSplit(apart, time.Now())
-		h.schedule.followAnswers(h.unanswered.Load() && !apart, time.Now())
+		h.schedule.followAnswers(h.unanswered.Load() && !apart, time.Now()) // followSplit alone paces the calls while the nodes are apart
 		if h.schedule.isDue(time.Now()) && h.mayCall() {
 			h.call(ctx)
-			tick.Reset(pollInterval) // pauses count from here
+			tick.Reset(pollInterval) // the next pause counts from the end of the call
 		}
 		select {
 		case <-ctx.Done():
@@ -100,7 +101,7 @@ func (h *heldAddress) call(ctx context.Context) {
 			switch {
 			case !res.Failed(resources.Op{}):
 				h.succeeded(began)
-			case ctx.Err() != nil:
+			case ctx.Err() != nil: // the command was killed, which does not count as a failure
 				h.schedule.interrupt(time.Now())
 			default:
 				h.failed(began, res)

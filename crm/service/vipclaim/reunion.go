@@ -4,7 +4,8 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file detects a reunion: a node is reachable again, and may have moved the provider's route meanwhile. It does no I/O.
+// This file detects a reunion: a node that was cut off is reachable again. That node may have claimed one of this node's
+// addresses at the hosting provider meanwhile, so the claim must be repeated. The file does no I/O.
 
 // View is a snapshot of the cluster, as this node knows it.
 type View struct {
@@ -20,13 +21,13 @@ type Presence struct {
 	Incarnation       uint64 // identifies one run of its daemon
 }
 
-// change is the difference between two views. The values are ordered: a split counts as a reunion too.
+// change is the difference between two views. The values are ordered, and split implies reunion.
 type change int
 
 const (
 	noChange change = iota
-	reunion         // a node, or this node's lease, is back
-	split           // moreover, the other side kept running while it was cut off
+	reunion         // a node is back, or this node has regained its lease (its permission to run resources)
+	split           // a reunion with a node that kept running while it was cut off, as opposed to one that has rebooted
 )
 
 // changeDetector compares each view with the previous one. The zero value reports noChange for its first view.
@@ -36,39 +37,40 @@ type changeDetector struct {
 }
 
 // observe records a view, and returns how it differs from the previous one.
-func (l *changeDetector) observe(is View) (n change) {
-	if l.last == nil {
-		l.incarnations = map[string]uint64{}
+func (d *changeDetector) observe(current View) (result change) {
+	if d.last == nil {
+		d.incarnations = map[string]uint64{}
 	} else {
-		n = l.compare(*l.last, is)
+		result = d.compare(*d.last, current)
 	}
-	l.last = &is
-	for name, p := range is.Others {
+	d.last = &current
+	for name, p := range current.Others {
 		if p.Online {
-			l.incarnations[name] = p.Incarnation
+			d.incarnations[name] = p.Incarnation
 		}
 	}
-	return n
+	return result
 }
 
-func (l *changeDetector) compare(was, is View) (n change) {
-	leaseIsBack := is.Peer == "" && is.Lapses != was.Lapses
+func (d *changeDetector) compare(previous, current View) (result change) {
+	leaseIsBack := current.Peer == "" && current.Lapses != previous.Lapses
 	switch {
-	case is.Reunions.Splits != was.Reunions.Splits:
-		n = split
-	case is.Reunions.All != was.Reunions.All, leaseIsBack:
-		n = reunion
+	case current.Reunions.Splits != previous.Reunions.Splits:
+		result = split
+	case current.Reunions.All != previous.Reunions.All, leaseIsBack:
+		result = reunion
 	}
-	for name, p := range is.Others {
-		before, known := was.Others[name]
+	for name, p := range current.Others {
+		before, known := previous.Others[name]
 		cameOnline := p.Online && !before.Online
 		switch {
-		case !known, name == is.Peer: // the peer is reachable before it has released its copy of the address
-		case cameOnline && p.Incarnation == l.incarnations[name]: // its daemon has run all the time
-			n = split
+		case !known, name == current.Peer:
+			// For the peer, only Reunions counts, because the peer is reachable before it has released the address.
+		case cameOnline && p.Incarnation == d.incarnations[name]: // same incarnation: its daemon has kept running
+			result = split
 		case cameOnline, p.Reachable && !before.Reachable:
-			n = max(n, reunion)
+			result = max(result, reunion)
 		}
 	}
-	return n
+	return result
 }

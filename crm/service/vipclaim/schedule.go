@@ -2,7 +2,9 @@ package vipclaim
 
 import "time"
 
-// This file computes when the next call of an address's claim command is due. It is pure: the caller passes the time.
+// This file computes when the next call of an address's claim command is due. The command asks the hosting provider to route
+// the address to this node. It is repeated after a failure, and after a reunion: the return of a node that was cut off, and
+// may have claimed the address too. The file does no I/O, and the caller passes the time.
 
 const (
 	// minInterval is the minimum pause between two calls. Providers allow about one per second.
@@ -15,7 +17,7 @@ const (
 	overdueAfter = 3 * time.Second
 	// firstRepeat and maxRepeat bound the backoff for an address that gets no answer although its call has succeeded.
 	firstRepeat, maxRepeat = 30 * time.Second, 5 * time.Minute
-	// splitRepeat is the shortest pause while a pair is apart. Both machines may call, and each call may move the route.
+	// splitRepeat is the shortest pause while the two nodes of a pair are disconnected, and may both be claiming the address.
 	splitRepeat = time.Minute
 )
 
@@ -31,7 +33,6 @@ type schedule struct {
 	splitSince time.Time // when the pair was first seen apart; zero while it is not
 }
 
-// isDue reports whether a call may begin.
 func (s *schedule) isDue(now time.Time) bool {
 	return !s.due.IsZero() && !now.Before(s.due) && now.Sub(s.ended) >= minInterval
 }
@@ -58,13 +59,13 @@ func (s *schedule) fail(now time.Time) {
 	s.failures++
 }
 
-// interrupt notes a call that was killed through no fault of its own.
+// interrupt records a call that was killed, for example because the lease expired. The next one is due at once, without backoff.
 func (s *schedule) interrupt(now time.Time) {
 	s.ended = now
 	s.bringForward(now)
 }
 
-// reunite asks for a call that begins after the reunion has settled, and so replaces one that is due earlier.
+// reunite schedules a call for settleDelay after a reunion. It also postpones a call that was due earlier.
 func (s *schedule) reunite(now time.Time) { s.due = now.Add(settleDelay) }
 
 // followAnswers schedules calls, with backoff, while the address gets no answer. It must not be used while a command runs.
@@ -90,7 +91,8 @@ func (s *schedule) followSplit(apart bool, now time.Time) {
 	case s.splitSince.IsZero():
 		s.splitSince = now
 	}
-	next := s.ended.Add(min(max(now.Sub(s.splitSince)/10, splitRepeat), maxRepeat))
+	pause := min(max(now.Sub(s.splitSince)/10, splitRepeat), maxRepeat)
+	next := s.ended.Add(pause)
 	if s.ended.Before(s.splitSince) {
 		next = s.splitSince.Add(splitRepeat / 2)
 	}

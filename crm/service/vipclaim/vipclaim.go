@@ -1,5 +1,5 @@
 // Package vipclaim runs the claim command of a virtual IP, which makes a hosting provider route the address to this node.
-// It also repeats the programs of ocf:systole:notify after a network split. cmd/systoled runs it on every node.
+// After a network split, it also reruns the notification scripts of ocf:systole:notify. cmd/systoled runs it on every node.
 //
 // It must never run a command for an address that this node does not hold, and it never starts or stops a resource.
 // See DESIGN.md.
@@ -26,7 +26,7 @@ import (
 // pollInterval is the pause between two checks of the cluster's state.
 const pollInterval = 500 * time.Millisecond
 
-// Lookup finds an agent, as executor.Config has it.
+// Lookup finds a resource agent by its ID. It has the type of executor.Config.Lookup.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
 // Node is what the Claimer needs from the running node.
@@ -56,31 +56,31 @@ type Config struct {
 type Claimer struct {
 	cfg Config
 
-	mu        sync.Mutex              // guards holdings
+	mu        sync.Mutex              // guards addresses
 	addresses map[string]*heldAddress // by instance; nil once Run has ended
 }
 
 // New makes a Claimer. It does not use the Node yet.
 func New(cfg Config) *Claimer { return &Claimer{cfg: cfg, addresses: map[string]*heldAddress{}} }
 
-// Run requests new claims when the cluster reunites or an address gets no answer. When ctx is done, it kills the commands.
+// Run requests new claims when a lost node returns or an address gets no answer. When ctx is done, it kills the commands.
 func (c *Claimer) Run(ctx context.Context) {
 	defer c.close()
 	var reminders sync.WaitGroup
 	defer reminders.Wait()
-	var l changeDetector
+	var detector changeDetector
 	for wake.Next(ctx, pollInterval) {
 		held, masters := c.held(), c.masters()
 		if len(held) == 0 && len(masters) == 0 {
-			l = changeDetector{}
+			detector = changeDetector{}
 			continue
 		}
-		n := l.observe(c.cfg.Node.View())
-		if n == split {
+		observed := detector.observe(c.cfg.Node.View())
+		if observed == split {
 			reminders.Go(func() { c.remind(ctx) })
 		}
 		for _, h := range held {
-			if n >= reunion {
+			if observed >= reunion {
 				wake.Nudge(h.reunited)
 			}
 			h.unanswered.Store(c.isUnanswered(h.op.Instance))
@@ -132,7 +132,7 @@ func (a trackedAgent) Execute(ctx context.Context, op resources.Op) resources.Re
 	res := a.Agent.Execute(ctx, op)
 	isHere := res.Status == resources.StatusDone && res.Code.Plain() == resources.OK
 	switch {
-	case op.Action != resources.ActionStart && op.Action != resources.ActionMonitor:
+	case op.Action != resources.ActionStart && op.Action != resources.ActionMonitor: // other actions say nothing about where the address is
 	case !isHere:
 		a.claimer.release(op.Instance)
 	case op.Params[vip.ClaimParam] != "":
@@ -141,8 +141,8 @@ func (a trackedAgent) Execute(ctx context.Context, op resources.Op) resources.Re
 	return res
 }
 
-// hold starts claiming an address, unless that has begun already. The commands inherit the operation's process mark from
-// ctx, so that the next daemon finds a command that this one has left behind.
+// hold starts claiming an address, unless that has begun already. The commands inherit from ctx the tag that marks the
+// resource's processes, so that a restarted daemon can find a command that this daemon has left running.
 func (c *Claimer) hold(ctx context.Context, op resources.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,7 +195,7 @@ func (c *Claimer) masters() (instances []string) {
 	return instances
 }
 
-// remind runs the programs of the instances that are still promoted after a split, as soon as the node has a lease.
+// remind reruns the scripts of the notify instances that are still promoted after a split. It first waits for the node's lease.
 func (c *Claimer) remind(ctx context.Context) {
 	leased := func() bool { return c.cfg.Node.Remaining() > 0 }
 	if !wake.Sleep(ctx, settleDelay) || !wake.Until(ctx, pollInterval, leased) {

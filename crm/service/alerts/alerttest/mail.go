@@ -1,5 +1,4 @@
-// Package alerttest has receivers for tests: of mails and of SNMP notifications. They keep what they are given
-// and send nothing on.
+// Package alerttest has an SMTP server and an SNMP receiver for tests. They record what they receive, and forward nothing.
 package alerttest
 
 import (
@@ -14,7 +13,7 @@ import (
 // Mail is the transcript of what a client has sent in one SMTP connection.
 type Mail struct {
 	Transcript string
-	Taken      time.Time
+	Taken      time.Time // when the server accepted the message
 }
 
 // maxWaiting is how many mails or notifications are buffered until the test reads them.
@@ -48,19 +47,19 @@ func serveSMTP(c net.Conn, all chan<- Mail) {
 	var m Mail
 	lines := bufio.NewScanner(c)
 	answer := func(s string) { io.WriteString(c, s+"\r\n") }
-	data := false
+	inMessage := false
 	for answer("220 here"); lines.Scan(); {
 		line := lines.Text()
 		m.Transcript += line + "\n"
 		switch verb, _, _ := strings.Cut(line, " "); {
-		case data && line != ".":
-		case data:
-			data, m.Taken = false, time.Now()
+		case inMessage && line != ".":
+		case inMessage:
+			inMessage, m.Taken = false, time.Now()
 			answer("250 taken")
 		case verb == "EHLO":
 			answer("250-here\r\n250 AUTH PLAIN")
 		case verb == "DATA":
-			data = true
+			inMessage = true
 			answer("354 go on")
 		case verb == "RCPT" && strings.Contains(line, "<nobody@"):
 			answer("550 no such user")

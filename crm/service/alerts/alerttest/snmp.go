@@ -11,7 +11,7 @@ import (
 type Notification struct {
 	Kind      gosnmp.PDUType // SNMPv2Trap or InformRequest
 	Community string
-	Values    map[string]string // those that are text or an identifier, by identifier
+	Values    map[string]string // the values that are text or an OID, by OID
 }
 
 // Notifications listens for SNMP at addr until the test ends, and acknowledges informs.

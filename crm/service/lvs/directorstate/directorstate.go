@@ -21,8 +21,8 @@ import (
 
 // The limits of one query.
 const (
-	processTimeout = time.Second     // of one process
-	nodeTimeout    = 2 * time.Second // of one node: its processes are asked at once
+	processTimeout = time.Second     // for one director process
+	nodeTimeout    = 2 * time.Second // for one node, whose director processes are queried concurrently
 	maxProcesses   = 32              // on one node; a usual director has one
 	maxAnswer      = 16 << 20        // bytes from one node: a status of 1000 servers has some 400 kB
 	maxConcurrent  = 4               // queries on one node, so that many viewers cannot overload the directors
@@ -88,7 +88,6 @@ func (s *Server) Mount(mux *rpc.Mux) {
 	route.Mount(mux, s.queryLocal)
 }
 
-// queryLocal queries this node's directors, once a slot is free.
 func (s *Server) queryLocal(ctx context.Context, _ struct{}) (api.NodeDirectors, error) {
 	release, err := acquire(ctx, s.localSlots)
 	if err != nil {

@@ -1,7 +1,6 @@
-// Package drainorders delivers the orders with which ocf:systole:entrance drains client connections before a farm's site
-// moves. They go to the directors or the real servers; agents/entrance/DESIGN.md has the protocol.
-//
-// It contacts only nodes that are online, and never waits for one much longer than the order allows.
+// Package drainorders delivers the orders with which the agent ocf:systole:entrance drains client connections before a
+// load-balanced site moves to another node. An order tells the LVS directors to hold back new connections, or tells the real
+// servers to finish their requests. Only online nodes are contacted, and each only for the order's timeout plus transitMargin.
 package drainorders
 
 import (
@@ -73,7 +72,7 @@ func (s Server) sendTo(ctx context.Context, node string, o entrance.Order) error
 		_, err := orderRoute.Ask(ctx, s.Peers, node, o)
 		return err
 	}
-	if o.Step == entrance.Finish {
+	if o.Step == entrance.Finish { // this node's server is about to stop, so it must also reset unfinished connections
 		o.Step = entrance.Leave
 	}
 	return s.Obey(ctx, o)
