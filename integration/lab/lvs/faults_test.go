@@ -294,8 +294,9 @@ func nobodyLeft(s site) {
 	s.bothUsed()
 	s.broken(true, s.webs[0]) // half of them: less than 60 %
 	s.eventually("panic", func() bool { return s.panics() })
-	if got := s.oneByOne(url(vip, "80", "/"), 10); len(failed(got)) != 5 {
-		s.Errorf("in panic %d of 10 requests went to the server that fails", len(failed(got)))
+	// The cluster's own probe of the address may take one turn of the rotation.
+	if n := len(failed(s.oneByOne(url(vip, "80", "/"), 10))); n < 4 || n > 6 {
+		s.Errorf("in panic %d of 10 requests went to the server that fails", n)
 	}
 	s.broken(false, s.webs[0])
 	s.eventually("no panic", func() bool { return !s.panics() })
