@@ -15,10 +15,10 @@ let permitted = new Map(), permittedFor = "";
 // actionButton returns the button for a request, or nothing until the server has confirmed that the user may make it.
 export function actionButton(request, { main, caution } = {}) {
   const key = JSON.stringify(request), scope = state.token + state.picture.version;
-  const cutOff = state.picture.nodes.some((n) => n.level === "old"); // such a node accepts no changes
-  const survivor = state.picture.dc === state.picture.node; // of a pair: it can still clean up its own failures
-  const worksApart = request.do === "confirm" || (request.do === "cleanup" && survivor);
-  if (state.picture.read_only || state.silence || (cutOff && !worksApart)) return null;
+  const cutOff = state.picture.nodes.some((n) => n.level === "old"); // a node with a stale view of the others accepts no changes
+  const survivor = state.picture.dc === state.picture.node; // a cut-off node that is still the DC can clean up its own failures
+  const allowedWhenCutOff = request.do === "confirm" || (request.do === "cleanup" && survivor);
+  if (state.picture.read_only || state.silence || (cutOff && !allowedWhenCutOff)) return null;
   if (scope !== permittedFor) [permitted, permittedFor] = [new Map(), scope];
   if (!permitted.has(key)) {
     const answers = permitted.set(key, false);

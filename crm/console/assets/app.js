@@ -1,4 +1,4 @@
-// The frame of the console: who is signed in, and which page is shown.
+// This is the main module. It handles sign-in, and draws the page that the URL selects from state.picture, the cluster's overview.
 import { box, el, sign, update } from "./dom.js";
 import { ask, state, Unanswered } from "./server.js";
 import { hangUp, listen, silence } from "./contact.js";
@@ -29,14 +29,14 @@ function place() {
 
 // minReloadInterval is the least time between two fetches of a page's data, in milliseconds.
 const minReloadInterval = 2000;
-let data = {}; // of the open page: value or error, and the version and time of the last request
+let data = {}; // the open page's fetched value or error, and the version and time of its last request
 
 async function fetchPage() {
   const { name, filters } = place(), [, page] = pages[name], mine = data, version = page.version?.(filters) ?? "";
   if (state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < minReloadInterval) return;
   Object.assign(mine, { waiting: true, version, at: Date.now() });
   Object.assign(mine, await page.load(filters).then((value) => ({ value, error: null }), (e) => ({ error: e.message, version: null })), { waiting: false });
-  if (mine === data) show();
+  if (mine === data) show(); // unless the user has opened another page in the meantime
 }
 
 function show() {
@@ -58,7 +58,7 @@ function show() {
       data.error && !lost && box("warn", data.error)),
     el("div", { class: "page", "data-key": name }, drawn ? page.draw(data.value, p, filters) : !data.error && el("p", { class: "soft" }, "Loading…"))));
   reachable();
-  if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait
+  if (!performance.getEntriesByName("board").length) performance.mark("board"); // records the time of the first drawing, for measurements
   update($("about"), el("p", {}, `This page shows the cluster as seen from node ${p.node}. ${p.dc ? `The DC is ${p.dc}.` : "There is no DC."} The configuration version is ${p.version}.` +
     (p.pair ? " " + p.pair : "") + (p.failover ? ` Failover: ${p.failover}.` : "") + (p.read_only ? " This account is read-only." : "")));
   fetchPage();
@@ -123,7 +123,7 @@ $("sign-out").addEventListener("click", async () => {
   signedOut();
 });
 
-document.querySelector(".skip").addEventListener("click", (e) => { e.preventDefault(); $("view").focus(); }); // the address names the page
+document.querySelector(".skip").addEventListener("click", (e) => { e.preventDefault(); $("view").focus(); }); // following the link would change the URL's hash, which selects the page
 $("view").addEventListener("input", (e) => filter(e.target));
 addEventListener("keydown", (e) => {
   const search = document.querySelector("#view [type=search]");
@@ -136,7 +136,7 @@ addEventListener("redraw", show);
 addEventListener("signed-out", signedOut);
 setInterval(() => {
   const p = state.picture;
-  if (state.silence || p?.problems.length || p?.work.steps) show(); // ages go on
+  if (state.silence || p?.problems.length || p?.work.steps) show(); // redraw, so that durations such as "for 5 s" advance
   else if (p) fetchPage();
 }, 1000);
 begin();

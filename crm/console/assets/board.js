@@ -5,8 +5,8 @@ import { age, now } from "./time.js";
 import { summary } from "./summary.js";
 import { brief, eventsVersion } from "./events.js";
 
-const manyRows = 30; // with more, even groups without an address or a unit are folded at first
-const fewNodes = 4; // these leave room for the events beside the board
+const manyRows = 30; // with more rows, even groups without a label (an address or systemd unit) start folded
+const fewNodes = 4; // up to this many nodes leave room for the events beside the board
 const manyNodes = 6; // with more, the board scrolls sideways
 
 export const board = {
@@ -22,18 +22,18 @@ export const board = {
         el("div", { class: "sheet" }, latest && brief(latest.events, "Nothing has happened in the last 24 hours."))))],
 };
 
-const chosen = new Map(); // whether a group is folded, where the user has said so
+const chosen = new Map(); // true or false for each group that the user has folded or unfolded
 
 const hasProblem = (r) => r.level === "bad" || r.level === "warn" || r.cells.some((c) => c.level === "bad");
 
-// foldsAtFirst gives a service one row, unless a member is the cause of an outage or has a state that this row lacks.
+// foldsAtFirst reports whether a group starts folded. It does not if that would hide a member's outage or state.
 function foldsAtFirst(r, members, p) {
   const causes = p.problems.filter((x) => r.parts.includes(x.subject));
   if (!r.label) return p.rows.length > manyRows && causes.length === 0;
   return !causes.some((x) => x.level === "bad") && (Boolean(r.state) || !members.some((m) => m.state));
 }
 
-// visible are the rows to show, each with its depth, its number of members and whether these are folded away.
+// visible returns the rows that match the search and the filter, each with its depth and whether its members are folded.
 function visible(p, { q = "", problems }) {
   const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems;
   const members = Map.groupBy(p.rows, (r) => r.in ?? "");
@@ -108,7 +108,7 @@ addEventListener("keydown", (e) => {
   const y = rows.findIndex((r) => r.includes(at));
   const x = rows[y].indexOf(at);
   const row = rows[Math.min(Math.max(y + step[0], 0), rows.length - 1)];
-  const next = row[Math.min(Math.max(x + step[1], 0), row.length - 1)] ?? row[1]; // the head has nothing in its corner
+  const next = row[Math.min(Math.max(x + step[1], 0), row.length - 1)] ?? row[1]; // the header row's first cell has no button
   if (!next) return;
   at.tabIndex = -1;
   next.tabIndex = 0;

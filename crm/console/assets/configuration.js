@@ -1,11 +1,11 @@
-// The configuration to read, and its history.
+// This module has the read-only configuration page, and the page with the history of its changes.
 import { button, el, row, table, title } from "./dom.js";
 import { ask, state } from "./server.js";
 import { when } from "./time.js";
 import { area, open } from "./dialog.js";
 import { actionButton } from "./actions.js";
 
-// statement shows an object in the language of crm configure, with its kind and its name set off.
+// statement shows an object in the language of crm configure, with its kind and its name highlighted.
 export function statement(text) {
   const [, kind, name, rest] = text.match(/^(\S*)( \S+)?(.*)$/s);
   return el("pre", {}, el("span", { class: "busy" }, kind), el("b", {}, name), rest);

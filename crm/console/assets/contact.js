@@ -11,7 +11,7 @@ const brokenAfter = 10000;
 const retryAfter = 2000;
 
 let stream = null, timer = 0;
-let fresh = null; // when the picture was last known to be true
+let fresh = null; // when state.picture, the cluster's overview, was last known to be current
 
 // set records why the picture is stale: {} for no heartbeat, {why} or {why, refused} for a server error; null if it is current.
 function set(reason) {
@@ -49,7 +49,7 @@ export function listen() {
   hangUp();
   stream = new EventSource("/live");
   const on = (name, f) => stream.addEventListener(name, (e) => f(JSON.parse(e.data)));
-  let reason; // of this stream's last message other than a beat; undefined before the first
+  let reason; // the argument for set, from the last message that was not a heartbeat; undefined until there is one
   on("beat", (b) => {
     awaitBeat();
     Object.assign(state, { skew: new Date(b.now) - Date.now(), index: b.index });
@@ -75,7 +75,7 @@ function consoleOf(node) {
   return url;
 }
 
-// silence is the headline while there is no contact, and the notice with it.
+// silence returns the headline and the notice to show while there is no contact with the server.
 export function silence() {
   const { since, why, refused } = state.silence, p = state.picture;
   if (refused) {

@@ -16,7 +16,7 @@ const facts = (pairs) => el("dl", {}, pairs.filter(([, value]) => value).map(([n
 const lastEvents = (about) => area("Latest events", get("/events", { ...about, last: 6 }), (got) =>
   [heading("Latest events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All events")), brief(got.events, "None recorded.")]);
 
-// openResource shows a resource, on one node if that is given. whyFirst is for people who come from its problem.
+// openResource shows a resource, on one node if that is given. whyFirst puts the explanation of its placement first.
 function openResource(resource, node, whyFirst) {
   const r = state.picture.rows.find((x) => x.id === resource);
   if (!r) return;

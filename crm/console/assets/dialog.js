@@ -1,11 +1,11 @@
-// The one dialog of the page.
+// This module manages the page's single modal dialog, which shows details, previews and confirmations.
 import { box, button, el, update } from "./dom.js";
 import { state } from "./server.js";
 
 export const dialog = document.getElementById("detail");
-let live = null; // draws the part of the dialog that follows the cluster
+let live = null; // the function that redraws the dialog's live part when the cluster changes
 
-// open fills the dialog. drawLive, which may be null, is called again with each new picture; the parts stay as they are.
+// open fills the dialog. drawLive, which may be null, is called again with each new overview; parts are drawn only once.
 export function open(title, drawLive, ...parts) {
   live = drawLive;
   dialog.replaceChildren(...el("div", {},
@@ -22,7 +22,7 @@ function follow() {
   else if (place) update(place, el("div", {}, state.silence && box("warn", "There is no contact with this node, so this information may be out of date."), live?.(state.picture)));
 }
 
-// area is a part of the dialog that is filled when the answer is there.
+// area returns a section that shows "Loading…" until the promise question resolves, and then what draw makes of the result.
 export function area(label, question, draw) {
   const place = el("section", { "aria-label": label, "aria-busy": "true" }, el("p", { class: "soft" }, "Loading…"));
   question.then(draw, (e) => box("warn", e.message)).then((content) => {

@@ -26,11 +26,11 @@ export const table = (heads, rows, more = "") => el("div", { class: "sheet" }, e
   el("tbody", {}, rows)));
 export const row = (...cells) => el("tr", {}, cells.map((c) => el("td", {}, c)));
 
-// theirs are attributes that the user changes. They are set when an element is made, and then left alone.
-const theirs = ["tabindex", "open"];
+// userAttributes change as the user works with the page. They are set when an element is created, and never updated.
+const userAttributes = ["tabindex", "open"];
 
-// update makes the content of an element like fresh, and keeps what is the same: focus,
-// selection and a click that has begun survive.
+// update changes the children of old to match those of fresh. It reuses matching elements, so that the focus, the text selection
+// and a click in progress survive a redraw.
 export function update(old, fresh) {
   const next = [...fresh.childNodes];
   const now = [...old.childNodes];
@@ -41,8 +41,8 @@ export function update(old, fresh) {
     else if (n.nodeType === Node.TEXT_NODE) {
       if (o.data !== n.data) o.data = n.data;
     } else {
-      for (const a of [...o.attributes]) if (!n.hasAttribute(a.name) && !theirs.includes(a.name)) o.removeAttribute(a.name);
-      for (const a of n.attributes) if (o.getAttribute(a.name) !== a.value && !theirs.includes(a.name)) o.setAttribute(a.name, a.value);
+      for (const a of [...o.attributes]) if (!n.hasAttribute(a.name) && !userAttributes.includes(a.name)) o.removeAttribute(a.name);
+      for (const a of n.attributes) if (o.getAttribute(a.name) !== a.value && !userAttributes.includes(a.name)) o.setAttribute(a.name, a.value);
       update(o, n);
       if (!n.matches("input, select") || o === document.activeElement) return;
       for (const property of ["value", "checked"]) if (o[property] !== n[property]) o[property] = n[property];

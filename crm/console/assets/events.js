@@ -6,10 +6,10 @@ import { clock, day, local, now, when, zone } from "./time.js";
 const mark = (e) => (e.problem?.until ? "fine" : e.problem?.severity === "critical" ? "bad" : e.warning ? "warn" : "");
 const item = (e, time, text = e.text) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], text));
 
-// eventsVersion changes when there may be new events. A node's own problems cause no commit, so then it changes every 2 s.
+// eventsVersion changes with every commit. A node's local problems cause no commit, so while there is one it changes every 2 s.
 export const eventsVersion = () => [state.index, state.picture.problems.some((x) => x.seen_by) && Math.floor(Date.now() / 2000)].join();
 
-// brief lists a few events, and of a problem only its headline; none is the sentence for no event.
+// brief lists a few events, showing only the summary of an open problem. none is the text to show if there are no events.
 export const brief = (all, none) => all.length === 0 ? el("p", { class: "none" }, none) :
   el("ul", { class: "events brief" }, all.map((e) => item(e, when(e.time), e.problem && !e.problem.until ? e.problem.summary : e.text)));
 
@@ -18,7 +18,7 @@ const choice = (name, value, all) => el("select", { name }, el("option", { value
   [...new Set([...all, value].filter(Boolean))].map((x) => el("option", { selected: x === value }, x)));
 const moment = (name, value = "") => el("input", { type: "datetime-local", name, value });
 
-// query is the filters as the server takes them. "To 03:05" includes all of that minute, and a time with seconds all of that second.
+// query converts the filters for the server. "To 03:05" includes that whole minute, and "To 03:05:10" that whole second.
 function query({ since, until, ...rest }) {
   const iso = (text, more) => new Date(+new Date(text) + more).toISOString();
   return new URLSearchParams({ ...rest, ...(since && { since: iso(since, 0) }), ...(until && { until: iso(until, until.length > 16 ? 999 : 59999) }) });
@@ -43,7 +43,7 @@ export const events = {
     got?.more && el("a", { href: "#events?" + new URLSearchParams({ ...filters, until: older(got.events) }) }, "Older events")],
 };
 
-// older is where the next page ends. It repeats the last second of this one, unless that second fills the whole page.
+// older returns the "until" filter for the next page. It repeats this page's last second, unless that fills the page.
 function older(all) {
   const last = all.at(-1).time;
   return local(local(last) === local(all[0].time) ? new Date(last) - 1000 : last);

@@ -3,7 +3,7 @@ import { el, row, sign, table, title } from "./dom.js";
 import { ask } from "./server.js";
 import { when } from "./time.js";
 
-// A service of an active director, with its real servers.
+// service draws one virtual service of an active IPVS director, with its real servers.
 const service = (node, v) => [
   el("div", {}, el("h2", {}, !v.quorum && [sign("bad"), " "], v.service),
     el("p", { class: "soft" }, `Balanced by ${node} (${v.scheduler}). The servers that are up have a total weight of ${v.alive}, ${v.quorum ? "and" : "but"} quorum requires ${v.needed}.` +
@@ -13,7 +13,7 @@ const service = (node, v) => [
     [s.state !== "up" && [sign(s.state === "down" ? "bad" : "warn"), " "], s.state, s.since && ` since ${when(s.since)}`, s.state !== "up" && s.reason && el("div", {}, s.reason)],
     [`${s.weight} of ${s.configured}`, s.drained && el("div", { class: "soft" }, `drained by the ${s.drained}`)], s.active)))];
 
-// These are the notes on the directors, apart from the services of the active ones.
+// remarks returns the notes on one node's directors: errors, problems, and those on standby.
 const remarks = (n) => [
   n.error && [sign("warn"), ` The status of the directors on ${n.node} is unknown: ${n.error}`],
   ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} is not responding: ${d.why}`]),
@@ -26,7 +26,7 @@ export const load = {
     const [weights, nodes] = await Promise.all([ask("GET", "/load"), ask("GET", "/directors").catch((e) => e)]);
     return { weights, nodes: Array.isArray(nodes) ? nodes : [], problem: nodes.message };
   },
-  version: () => Math.floor(Date.now() / 3000), // checks and connections change without the cluster's log
+  version: () => Math.floor(Date.now() / 3000), // reload every 3 s: checks and connections change without a commit
   draw: (got) => [title("Load balancing", "The state of the real servers, as reported by the directors."),
     got.problem && el("p", { class: "box warn" }, got.problem),
     got.nodes.map((n) => n.directors.filter((d) => d.role === "active").map((d) => (d.services ?? []).map((v) => service(n.node, v)))),

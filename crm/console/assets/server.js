@@ -1,7 +1,8 @@
 // This module holds the state that the server has sent, and makes requests to it.
 
-// state is the latest data from the server. skew is how far its clock is ahead, and index its position in the cluster's log.
-// silence is null while it answers, and otherwise {since, why}.
+// state is the latest data from the server. picture is the cluster's overview (Overview in overview.go), skew is how far the
+// server's clock is ahead in milliseconds, index is its position in the Raft log, and token is the session's CSRF token. silence
+// is null while the server responds, and otherwise {since, why, refused}.
 export const state = { picture: null, skew: 0, index: 0, token: "", silence: null };
 
 // redraw makes every visible part of the page draw itself again.

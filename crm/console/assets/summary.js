@@ -1,4 +1,4 @@
-// The top of the first page: the incidents, the worst as the headline, and what the cluster is doing now.
+// This module draws the top of the first page: the incidents (related problems), worst first, and the cluster's current work.
 import { button, count, el, sign } from "./dom.js";
 import { redraw } from "./server.js";
 import { age, when } from "./time.js";
@@ -49,7 +49,7 @@ const work = (w) => el("div", { class: "work" }, w.why && [
     ...(w.steps ?? []).map((s) => el("p", { class: "step" }, el("span", {}, s.text), el("span", { class: "soft" }, `for ${age(s.since)}, times out at ${when(s.until)}`))),
   ], "more step")]);
 
-// The notes that somebody has dismissed are kept in their browser: the last few.
+// dismissed returns the notes that the user has dismissed. The browser's local storage keeps the last 50.
 const dismissed = () => JSON.parse(localStorage.getItem("dismissed") ?? "[]");
 
 function notes(p) {

@@ -1,8 +1,8 @@
-// What the loss of a node or the failure of a resource would do.
+// This module has the "What if" page, which shows the simulated effects of losing a node or a resource.
 import { count, el, row, sign, table, title } from "./dom.js";
 import { ask, state } from "./server.js";
 
-// grouped puts a group or clone in the place of its members, where all of them are named.
+// grouped shortens a list of resource names: if all members of a group or clone are listed, its name replaces them.
 function grouped(names = []) {
   const left = new Set(names), out = [];
   for (const r of state.picture.rows) {
@@ -16,7 +16,7 @@ function grouped(names = []) {
 const listed = 12;
 const list = (names) => names.slice(0, listed).join(", ") + (names.length > listed ? ` and ${names.length - listed} more` : "");
 
-// effects are the lines of an outcome: level, title and text.
+// effects returns the lines that describe a simulated outcome, each as [level, title, text].
 function effects(o) {
   const line = (level, head, names) => (names?.length ? [[level, head, list(grouped(names))]] : []);
   const byTarget = (level, head, moves = []) => [...Map.groupBy(moves, (m) => m.to.join(", "))].flatMap(([to, all]) => line(level, `${head} ${to}:`, all.map((m) => m.resource)));
