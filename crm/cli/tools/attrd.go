@@ -36,7 +36,7 @@ var AttrdUpdater = cmdline.Tool{
 		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node", Refuses: "all"},
 		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node", ReadOnly: true},
 	},
-	// Agents give the same options to every call.
+	// Every command accepts these, because agents pass the same options to all their calls.
 	GlobalOptions: "name delay set private section quiet wait lifetime",
 	Precedence:    "refresh query",
 	Exclusive:     []string{"name pattern", "all node"},
@@ -71,7 +71,7 @@ type attrdCall struct {
 func (a *attrdCall) run(p *program) (err error) {
 	switch {
 	case p.Command == "refresh":
-		_, err := p.src.Client()
+		_, err := p.src.Client() // nothing to refresh; only fail if the call is for a CIB file
 		return err
 	case a.Name == "" && a.pattern == "":
 		return exit.Errorf(exit.Usage, "specify an attribute with -n, or several with -P PATTERN")
@@ -100,8 +100,8 @@ func (a *attrdCall) run(p *program) (err error) {
 	if a.pattern == "" {
 		return p.updateAttrd(a.AttrUpdate)
 	}
-	list, err := p.chosenAttributes(a.AttrUpdate, a.pattern)
-	for i := 0; err == nil && i < len(list); i++ {
+	list, err := p.matchingAttributes(a.AttrUpdate, a.pattern)
+	for i := 0; err == nil && i < len(list); i++ { // stop at the first error
 		a.Name = list[i].Name
 		err = p.updateAttrd(a.AttrUpdate)
 	}
@@ -116,8 +116,8 @@ func (p *program) updateAttrd(u api.AttrUpdate) error {
 	return p.setTransient(u)
 }
 
-// chosenAttributes returns the daemon's attributes that match u or pattern, including those not yet in the CIB.
-func (p *program) chosenAttributes(u api.AttrUpdate, pattern string) ([]api.Attr, error) {
+// matchingAttributes returns the daemon's attributes that match u or pattern, including those not yet in the CIB.
+func (p *program) matchingAttributes(u api.AttrUpdate, pattern string) ([]api.Attr, error) {
 	if _, err := p.src.Client(); err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (p *program) chosenAttributes(u api.AttrUpdate, pattern string) ([]api.Attr
 }
 
 func queryAttrd(p *program, u api.AttrUpdate, pattern string) error {
-	list, err := p.chosenAttributes(u, pattern)
+	list, err := p.matchingAttributes(u, pattern)
 	if err != nil {
 		return err
 	}

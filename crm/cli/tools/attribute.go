@@ -23,9 +23,9 @@ import (
 type attribute struct {
 	name, id, set, pattern string // --name, --id, --set-name and --pattern
 	value, fallback        string // --update and --default
-	hasValue, hasFallback  bool
-	del                    bool   // --delete
-	typ, node              string // the section (--type) and --node
+	isUpdate, hasFallback  bool   // whether --update and --default were given
+	isDelete               bool   // --delete
+	section, node          string // --type, such as crm_config, nodes (permanent) or status (transient), and --node
 	utilization, quiet     bool
 	promotion              string // the resource whose promotion score is meant
 	isPromotion            bool
@@ -34,8 +34,8 @@ type attribute struct {
 // CrmAttribute is the program crm_attribute, which reads and writes cluster options and node attributes.
 var CrmAttribute = crmAttribute.Run
 
-// whichAttribute are the options that select an attribute.
-const whichAttribute = "name id set-name pattern promotion lifetime node type utilization"
+// attributeSelectors are the options that select an attribute.
+const attributeSelectors = "name id set-name pattern promotion lifetime node type utilization"
 
 var crmAttribute = cmdline.Tool{
 	Name:          "crm_attribute",
@@ -49,7 +49,7 @@ var crmAttribute = cmdline.Tool{
 		{Name: "list-options", Help: "list the options of this `type`: cluster", Takes: "all", ReadOnly: true},
 	},
 	Default:       "query",
-	GlobalOptions: whichAttribute + " default quiet inhibit-policy-engine",
+	GlobalOptions: attributeSelectors + " default quiet inhibit-policy-engine",
 	Exclusive:     []string{"pattern promotion name", "pattern id"},
 	Narrowing:     "node",
 	Flags: func(fs *pflag.FlagSet) cmdline.Work {
@@ -62,10 +62,10 @@ var crmAttribute = cmdline.Tool{
 		fs.StringVarP(&a.fallback, "default", "d", "", "value to print if the attribute is not set")
 		a.lifetime(fs)
 		fs.StringVarP(&a.node, "node", "N", "", "act on an attribute of this node")
-		fs.StringVarP(&a.typ, "type", "t", "", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets")
+		fs.StringVarP(&a.section, "type", "t", "", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets")
 		fs.BoolVarP(&a.utilization, "utilization", "z", false, "act on a utilization attribute of the node")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
-		defineAll(fs)
+		defineAllFlag(fs)
 		cmdline.Alias(fs, "quiet-old", "Q", "quiet")
 		cmdline.Alias(fs, "node-old", "U", "node")
 		fs.BoolP("inhibit-policy-engine", "!", false, "ignored; the cluster reacts to every change")
@@ -87,7 +87,8 @@ var crmAttribute = cmdline.Tool{
 
 // command notes which of --query, --update and --delete was chosen.
 func (a *attribute) command(p *program) {
-	if a.hasValue, a.del = p.Command == "update", p.Command == "delete"; a.hasValue {
+	a.isUpdate, a.isDelete = p.Command == "update", p.Command == "delete"
+	if a.isUpdate {
 		a.value = p.Value
 	}
 }
@@ -95,12 +96,12 @@ func (a *attribute) command(p *program) {
 // lifetime defines -l, which sets the same field as -t. The last one on the command line wins.
 func (a *attribute) lifetime(fs *pflag.FlagSet) {
 	fs.FuncP("lifetime", "l", "how long the value lasts: `reboot` (until the node restarts, like -t status) or forever (like -t nodes)", func(v string) error {
-		a.typ = cmp.Or(map[string]string{"reboot": "status", "forever": "nodes"}[v], v)
+		a.section = cmp.Or(map[string]string{"reboot": "status", "forever": "nodes"}[v], v)
 		return nil
 	})
 }
 
-// longAliases returns a pflag normalizer that maps old long options to their present names.
+// longAliases returns a pflag normalizer that maps old long options to their current names.
 func longAliases(names map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
 	return func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if n, ok := names[name]; ok {
@@ -117,15 +118,15 @@ func (a *attribute) run(p *program) error {
 			return exit.Errorf(exit.Usage, "specify the resource after -p; only a resource agent may omit the resource name")
 		}
 		a.name = "master-" + rsc
-		a.typ = cmp.Or(a.typ, "status")
+		a.section = cmp.Or(a.section, "status")
 	}
 	if err := a.resolveSection(p); err != nil {
 		return err
 	}
 	switch {
-	case a.del:
+	case a.isDelete:
 		return a.delete(p)
-	case a.hasValue:
+	case a.isUpdate:
 		return a.update(p)
 	}
 	return a.query(p)
@@ -133,13 +134,13 @@ func (a *attribute) run(p *program) error {
 
 // resolveSection fills in the default section and node, and rejects options that contradict the section.
 func (a *attribute) resolveSection(p *program) error {
-	if a.typ == "" {
-		a.typ = "crm_config"
+	if a.section == "" {
+		a.section = "crm_config"
 		if a.node != "" || a.utilization {
-			a.typ = "nodes"
+			a.section = "nodes"
 		}
 	}
-	switch a.typ {
+	switch a.section {
 	case "nodes", "status":
 		n, err := p.node(a.node)
 		if err != nil {
@@ -148,29 +149,29 @@ func (a *attribute) resolveSection(p *program) error {
 		a.node = n
 	case "crm_config", "rsc_defaults", "op_defaults", "tickets":
 	default:
-		return exit.Errorf(exit.Usage, "%q is not a section with attributes; use crm_config, nodes, status, rsc_defaults, op_defaults or tickets", a.typ)
+		return exit.Errorf(exit.Usage, "%q is not a section with attributes; use crm_config, nodes, status, rsc_defaults, op_defaults or tickets", a.section)
 	}
-	ofNode, changes := a.typ == "nodes" || a.typ == "status", a.hasValue || a.del
-	if !changes && a.node != "" && !ofNode {
-		p.Ignore("--node, which does not apply to the section " + a.typ)
+	isNodeSection, isWrite := a.section == "nodes" || a.section == "status", a.isUpdate || a.isDelete
+	if !isWrite && a.node != "" && !isNodeSection {
+		p.Ignore("--node, which does not apply to the section " + a.section)
 		a.node = ""
 	}
-	if !changes && a.utilization && a.typ != "nodes" {
-		p.Ignore("--utilization, which does not apply to the section " + a.typ)
+	if !isWrite && a.utilization && a.section != "nodes" {
+		p.Ignore("--utilization, which does not apply to the section " + a.section)
 		a.utilization = false
 	}
 	switch {
-	case a.node != "" && !ofNode:
-		return exit.Errorf(exit.Usage, "the section %s applies to the whole cluster, not to node %s: omit --node or --type", a.typ, a.node)
-	case a.utilization && a.typ != "nodes":
+	case a.node != "" && !isNodeSection:
+		return exit.Errorf(exit.Usage, "the section %s applies to the whole cluster, not to node %s: omit --node or --type", a.section, a.node)
+	case a.utilization && a.section != "nodes":
 		return exit.Errorf(exit.Usage, "utilization attributes are always permanent: omit --type and --lifetime")
-	case a.id != "" && a.name == "" && a.typ == "status":
+	case a.id != "" && a.name == "" && a.section == "status":
 		return exit.Errorf(exit.Usage, "transient attributes are identified by name, not by id: use --name")
-	case a.pattern != "" && changes && a.typ != "status":
+	case a.pattern != "" && isWrite && a.section != "status":
 		return exit.Errorf(exit.Usage, "--pattern can change only transient attributes (--lifetime reboot); change other attributes one at a time with --name")
-	case a.pattern != "" && changes && a.set != "":
+	case a.pattern != "" && isWrite && a.set != "":
 		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets, so it cannot be limited to one set: omit --set-name, or change the attributes one at a time with --name")
-	case a.name == "" && a.id == "" && a.pattern == "" && changes:
+	case a.name == "" && a.id == "" && a.pattern == "" && isWrite:
 		return exit.Errorf(exit.Usage, "specify the attribute with -n")
 	}
 	return nil
@@ -178,38 +179,39 @@ func (a *attribute) resolveSection(p *program) error {
 
 // source returns the CIB to use. It skips the large status section, except for tickets, which are stored there.
 func (a *attribute) source(p *program) *source.Source {
-	if a.typ == "tickets" {
+	if a.section == "tickets" {
 		return p.src
 	}
 	return p.src.Configuration()
 }
 
-// owner returns the element that holds the attribute, and its selector. grown is root with that element added.
-func (a *attribute) owner(root *cib.Element) (grown, owner *cib.Element, at change.Attr, err error) {
-	switch a.typ {
+// owner returns the element that holds the attribute, and the selector of the attribute in it. If that element is missing from
+// the CIB, it is created, and newRoot is a copy of root that includes it.
+func (a *attribute) owner(root *cib.Element) (newRoot, owner *cib.Element, at change.Attr, err error) {
+	switch a.section {
 	case "nodes":
 		n, err := nodeElement(root, a.node)
 		if err != nil {
 			return root, nil, change.Attr{}, err
 		}
 		at = change.NodeAttr(n.ID(), a.name, a.utilization)
-		owner, grown = n, root
+		owner, newRoot = n, root
 	case "tickets":
-		grown, owner = change.Tickets(root)
+		newRoot, owner = change.Tickets(root)
 		at = change.Attr{Tag: "instance_attributes", Name: a.name, Default: "status-tickets"}
 	default:
-		grown, owner, at = change.Options(root, change.OptionSections[a.typ], a.name)
+		newRoot, owner, at = change.Options(root, change.OptionSections[a.section], a.name)
 	}
 	if a.set != "" {
 		at.Set = a.set
 	}
 	at.ID = a.id
-	return grown, owner, at, nil
+	return newRoot, owner, at, nil
 }
 
 // ruleAttributes returns the node attributes for evaluating rules, or nil if the owner is not a node.
 func (a *attribute) ruleAttributes(v *effective.View, owner *cib.Element) effective.Attributes {
-	if a.typ != "nodes" {
+	if a.section != "nodes" {
 		return nil
 	}
 	return v.Node(owner.Get("uname"))
@@ -218,8 +220,8 @@ func (a *attribute) ruleAttributes(v *effective.View, owner *cib.Element) effect
 func (a *attribute) query(p *program) (err error) {
 	var list []api.Attr
 	switch {
-	case a.typ == "crm_config" && a.name == "dc-version" && p.src.Live():
-		// Scripts poll it to learn whether the cluster is up. It is not stored, so that no election changes the configuration.
+	case a.section == "crm_config" && a.name == "dc-version" && p.src.Live():
+		// Scripts poll dc-version to learn whether the cluster is up. Storing it would change the CIB on each election.
 		st, err := p.status()
 		if err != nil {
 			return err
@@ -227,7 +229,7 @@ func (a *attribute) query(p *program) (err error) {
 		if st.DC != "" {
 			list = []api.Attr{{Name: a.name, Value: options.Version}}
 		}
-	case a.typ == "status" && (a.set != "" || a.id != ""):
+	case a.section == "status" && (a.set != "" || a.id != ""):
 		_, pairs, err := a.findTransient(p)
 		if err != nil {
 			return err
@@ -235,7 +237,7 @@ func (a *attribute) query(p *program) (err error) {
 		for _, f := range pairs {
 			list = append(list, api.Attr{Name: f.Name, Value: f.Value})
 		}
-	case a.typ == "status":
+	case a.section == "status":
 		if list, err = p.transient(a.node, a.name); err != nil {
 			return err
 		}
@@ -249,7 +251,8 @@ func (a *attribute) query(p *program) (err error) {
 			return err
 		}
 		v := effective.Read(c.Root(), p.now)
-		if set, _ := v.Origin(owner, at.Tag, at.Name, a.ruleAttributes(v, owner)); set != nil && at.Set == "" && at.ID == "" {
+		set, _ := v.Origin(owner, at.Tag, at.Name, a.ruleAttributes(v, owner))
+		if set != nil && at.Set == "" && at.ID == "" { // no set was named, so use the one that is in effect
 			values := map[string]string{}
 			v.Pairs(values, set)
 			list = []api.Attr{{Name: at.Name, Value: values[at.Name]}}
@@ -277,16 +280,16 @@ func (a *attribute) query(p *program) (err error) {
 func (a *attribute) print(p *program, name, value string) {
 	switch {
 	case p.XML != nil:
-		p.XML.Add(cib.New("attribute", "name", name, "value", value, "scope", a.typ))
+		p.XML.Add(cib.New("attribute", "name", name, "value", value, "scope", a.section))
 	case a.quiet:
 		p.Println(value)
 	default:
-		p.Printf(textAttribute, a.typ, name, value)
+		p.Printf(textAttribute, a.section, name, value)
 	}
 }
 
 func (a *attribute) update(p *program) error {
-	if a.typ == "status" {
+	if a.section == "status" {
 		if a.pattern != "" {
 			return a.updateMatching(p, &a.value)
 		}
@@ -301,22 +304,23 @@ func (a *attribute) update(p *program) error {
 		return err
 	}
 	_, _, err := a.source(p).Update(p.Ctx, source.Change{Client: "crm_attribute"}, func(root *cib.Element) (*cib.Element, error) {
-		grown, owner, at, err := a.owner(root)
+		newRoot, owner, at, err := a.owner(root)
 		if err != nil {
 			return nil, err
 		}
-		v := effective.Read(grown, p.now)
+		v := effective.Read(newRoot, p.now)
 		at = at.Target(v, owner, a.ruleAttributes(v, owner))
 		if a.name == "" && len(change.Find(owner, at)) == 0 {
 			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to create one, specify its name with -n", a.id)
 		}
 		changed, _, _ := change.Set(owner, at, applyIncrement(a.name, a.value, change.Find(owner, at)))
-		return change.With(grown, owner, changed), nil
+		return change.With(newRoot, owner, changed), nil
 	})
 	return err
 }
 
-// resolveID finds the set of the transient attribute that --id names. The ID of a new one cannot be chosen.
+// resolveID sets a.set to the set of the transient attribute that --id names. For a new attribute, it warns if --id is not the ID
+// that the attribute gets anyway.
 func (a *attribute) resolveID(p *program) error {
 	if a.id == "" {
 		return nil
@@ -351,41 +355,41 @@ func (a *attribute) updateMatching(p *program, value *string) error {
 }
 
 func (a *attribute) delete(p *program) error {
-	if a.typ == "status" {
+	if a.section == "status" {
 		if a.pattern != "" {
 			return a.updateMatching(p, nil)
 		}
 		return a.deleteTransient(p)
 	}
-	var gone change.Found
+	var deleted change.Found
 	ok := false
 	_, _, err := a.source(p).Update(p.Ctx, source.Change{Client: "crm_attribute"}, func(root *cib.Element) (*cib.Element, error) {
-		grown, owner, at, err := a.owner(root)
+		newRoot, owner, at, err := a.owner(root)
 		if err != nil {
 			return nil, err
 		}
-		if err := deletable(change.Find(owner, at), cmp.Or(a.node, a.typ)); err != nil {
+		if err := checkUnambiguous(change.Find(owner, at), cmp.Or(a.node, a.section)); err != nil {
 			return nil, err
 		}
 		var changed *cib.Element
-		if changed, gone, ok = change.Delete(owner, at); !ok {
+		if changed, deleted, ok = change.Delete(owner, at); !ok {
 			return root, nil
 		}
-		return change.With(grown, owner, changed), nil
+		return change.With(newRoot, owner, changed), nil
 	})
 	if err == nil && ok && !a.quiet {
 		what := "option"
-		if a.typ == "nodes" {
+		if a.section == "nodes" {
 			what = "attribute"
 		}
-		p.Printf(textAttributeDeleted, a.typ, what, gone.Pair.ID(), gone.Name)
+		p.Printf(textAttributeDeleted, a.section, what, deleted.Pair.ID(), deleted.Name)
 	}
 	return err
 }
 
-// deletable refuses a deletion that matches several values of an owner. Deleting one of them would put the next in force, and each
-// further run would delete another.
-func deletable(found []change.Found, owner string) error {
+// checkUnambiguous refuses a deletion that matches several values. Deleting only one would silently put the next value into
+// effect.
+func checkUnambiguous(found []change.Found, owner string) error {
 	if len(found) < 2 {
 		return nil
 	}
@@ -399,19 +403,19 @@ func deletable(found []change.Found, owner string) error {
 
 // deleteTransient deletes a transient attribute. It prints a confirmation only for a CIB file.
 func (a *attribute) deleteTransient(p *program) (err error) {
-	var had []change.Found
+	var existing []change.Found
 	if a.id != "" || !p.src.Live() {
-		if _, had, err = a.findTransient(p); err != nil || len(had) == 0 {
+		if _, existing, err = a.findTransient(p); err != nil || len(existing) == 0 {
 			return err
 		}
-		if err := deletable(had, a.node); err != nil {
+		if err := checkUnambiguous(existing, a.node); err != nil {
 			return err
 		}
-		a.set = had[0].Set.ID()
+		a.set = existing[0].Set.ID()
 	}
 	err = p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Set: a.set})
 	if err == nil && !p.src.Live() && !a.quiet {
-		p.Printf("Deleted status attribute: id=%s name=%s\n", had[0].Pair.ID(), a.name)
+		p.Printf("Deleted status attribute: id=%s name=%s\n", existing[0].Pair.ID(), a.name)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 		return c.Run(ctx, stdio, args[i:i+1])
 	}
 	var out []string
-	promotion := "-p= " // not followed by a word, which would be taken for the resource
+	promotion := "-p= " // a blank value; a bare -p would take the next argument as the resource
 	for i := 0; i < len(args); i++ {
 		switch a := args[i]; {
 		case (a == "-r" || a == "--resource") && i+1 < len(args):
@@ -60,31 +60,32 @@ var CrmStandby = cmdline.Tool{
 		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node"}))
 		return onCluster(func(p *program, _ []string) error {
 			a.command(p)
-			if a.hasValue || a.del {
-				if a.typ != "" {
+			if a.isUpdate || a.isDelete {
+				if a.section != "" {
 					return a.run(p)
 				}
-				a.typ = "nodes"
+				a.section = "nodes"
 				if err := a.run(p); err != nil {
 					return err
 				}
-				return a.endStandby(p)
+				return a.clearTransientStandby(p)
 			}
 			return a.queryStandby(p)
 		})
 	},
 }.Run
 
-// endStandby also deletes the transient standby attribute, unless the command has turned standby on.
-func (a *attribute) endStandby(p *program) error {
+// clearTransientStandby deletes the transient standby attribute, which would keep the node in standby, unless standby was turned
+// on.
+func (a *attribute) clearTransientStandby(p *program) error {
 	if on, _ := cib.ParseBool(a.value); on {
 		return nil
 	}
-	now := attribute{name: a.name, typ: "status", node: a.node, del: true}
-	if there, err := p.transient(now.node, a.name); err != nil || len(there) == 0 {
+	deletion := attribute{name: a.name, section: "status", node: a.node, isDelete: true}
+	if existing, err := p.transient(deletion.node, a.name); err != nil || len(existing) == 0 {
 		return err
 	}
-	return now.run(p)
+	return deletion.run(p)
 }
 
 // queryStandby prints the permanent attribute, or else the transient one, or else "off".
@@ -95,16 +96,16 @@ func (a *attribute) queryStandby(p *program) error {
 		}
 	}
 	types := []string{"nodes", "status"}
-	if a.typ != "" || a.id != "" {
-		types = []string{cmp.Or(a.typ, "nodes")}
+	if a.section != "" || a.id != "" {
+		types = []string{cmp.Or(a.section, "nodes")}
 	}
 	for i, t := range types {
-		try := *a
-		try.typ = t
+		query := *a
+		query.section = t
 		if i == len(types)-1 {
-			try.fallback, try.hasFallback = "off", true
+			query.fallback, query.hasFallback = "off", true
 		}
-		if err := try.run(p); exit.Of(err) != exit.NoSuch {
+		if err := query.run(p); exit.Of(err) != exit.NoSuch {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ Example: give a database its password without leaving it in the shell's history
   cibsecret set db test_passwd < /root/password
 `,
 	Flags: func(fs *pflag.FlagSet) cmdline.Work {
-		apart := fs.BoolP("no-cib", "C", false, "do not read or write the CIB")
+		noCIB := fs.BoolP("no-cib", "C", false, "do not read or write the CIB")
 		// An XML report would repeat the command line, and the secret with it.
 		format := fs.String("output-as", "text", "ignored; the output is always text")
 		to := fs.String("output-to", "-", "must be -, for standard output")
@@ -56,7 +56,7 @@ Example: give a database its password without leaving it in the shell's history
 			if *format != "text" {
 				p.Ignore("--output-as, because the output is always text")
 			}
-			return runSecret(p, args, *apart)
+			return runSecret(p, args, *noCIB)
 		})
 	},
 }.Run
@@ -102,7 +102,7 @@ func runSecret(p *program, args []string, noCIB bool) error {
 	return run(args[2:])
 }
 
-// warnIfLate warns of the nodes that have not received a change yet, or returns err.
+// warnIfLate returns err if it is not nil. Otherwise it warns about the nodes that have not received the changed secret yet.
 func (c *secretCall) warnIfLate(s secret.Spread, err error) error {
 	if err != nil {
 		return source.WithExitCode(err)
@@ -144,8 +144,8 @@ func (c *secretCall) noResource() error {
 	return exit.Errorf(exit.NoSuch, "Resource '%s' not found", c.key.Resource)
 }
 
-// replace changes each of the resource's own values of the parameter that equals from into to; "" deletes it. If an
-// inherited value would still win, it adds one that overrides it. It fails if from would remain in effect.
+// replace changes the parameter's value from into to in the resource's own attribute sets; an empty to deletes it. If an
+// inherited value would still win, it adds a value that overrides it. It fails if from would remain in effect.
 func (c *secretCall) replace(from, to string) error {
 	_, _, err := c.src.Update(c.Ctx, source.Change{Client: "cibsecret"}, func(root *cib.Element) (*cib.Element, error) {
 		e, _ := change.Resource(root, c.key.Resource)
@@ -155,7 +155,7 @@ func (c *secretCall) replace(from, to string) error {
 		changed := e
 		for _, f := range c.ownPairs(e) {
 			switch at := (change.Attr{Tag: f.Set.Name(), Set: f.Set.ID(), ID: f.Pair.ID(), Name: f.Name}); {
-			case f.Value != from:
+			case f.Value != from: // some other value, which stays
 			case to == "":
 				changed, _, _ = change.Delete(changed, at)
 			default:
@@ -163,13 +163,13 @@ func (c *secretCall) replace(from, to string) error {
 			}
 		}
 		root = change.With(root, e, changed)
-		switch left, err := c.values(root); {
+		switch remaining, err := c.values(root); {
 		case err != nil:
 			return nil, err
-		case to != "" && !slices.Contains(left, to):
+		case to != "" && !slices.Contains(remaining, to):
 			root = change.Put(root, changed, c.attr(), to, nil, c.now)
 		}
-		if left, _ := c.values(root); from != to && slices.Contains(left, from) {
+		if remaining, _ := c.values(root); from != to && slices.Contains(remaining, from) {
 			return nil, exit.Errorf(exit.Unsafe, "parameter %q of %s is also inherited from a template, a group or an id-ref: remove the inherited value first", c.key.Parameter, c.key.Resource)
 		}
 		return root, nil
@@ -185,9 +185,9 @@ func (c *secretCall) store(old string, value []byte) error {
 	return c.replace(old, secret.Reference)
 }
 
-// renewsAlone reports whether the CIB already refers to the secret, while this node of a pair waits for its peer. The
-// secret can then be replaced without the CIB, of which only the local copy may be readable.
-func (c *secretCall) renewsAlone() bool {
+// canSkipCIB reports whether set can replace the secret without touching the CIB. That is needed in a two-node cluster that waits
+// for a lost peer, where only the local copy of the CIB may be readable. That copy must already refer to the secret.
+func (c *secretCall) canSkipCIB() bool {
 	if !c.src.PairWaits(c.Ctx) {
 		return false
 	}
@@ -200,7 +200,7 @@ func (c *secretCall) renewsAlone() bool {
 }
 
 func (c *secretCall) set(args []string) error {
-	c.noCIB = c.noCIB || c.renewsAlone()
+	c.noCIB = c.noCIB || c.canSkipCIB()
 	if !c.noCIB {
 		doc, err := c.src.Read(c.Ctx)
 		if err != nil {
@@ -210,7 +210,8 @@ func (c *secretCall) set(args []string) error {
 		if err != nil {
 			return fmt.Errorf("%w; to store the secret before you configure the resource, add -C", err)
 		}
-		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.ownPairs(e)) > 0 && !slices.Contains(values, secret.Reference) {
+		e, _ := change.Resource(doc.Root(), c.key.Resource)
+		if len(c.ownPairs(e)) > 0 && !slices.Contains(values, secret.Reference) {
 			return exit.Errorf(exit.Exists, "the CIB already has a value for parameter %s of resource %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
 		}
 	}
@@ -221,8 +222,7 @@ func (c *secretCall) set(args []string) error {
 	return c.store(secret.Reference, value)
 }
 
-// maxTyped bounds a value read from a stream.
-const maxTyped = 64 << 10
+const maxSecretSize = 64 << 10
 
 // value returns the secret from the argument, from a prompt without echo, or from standard input.
 func (c *secretCall) value(args []string) (cluster.Secret, error) {
@@ -241,7 +241,7 @@ func (p *program) readSecret(name string) (cluster.Secret, error) {
 		b, err = cli.ReadPassword(p.Ctx, f)
 		fmt.Fprintln(p.Err)
 	} else {
-		b, err = io.ReadAll(io.LimitReader(p.In, maxTyped+1))
+		b, err = io.ReadAll(io.LimitReader(p.In, maxSecretSize+1))
 		b = bytes.TrimSuffix(bytes.TrimSuffix(b, []byte("\n")), []byte("\r"))
 	}
 	if len(bytes.TrimSpace(b)) < len(b) {

@@ -12,8 +12,9 @@ import (
 	"systole/crm/exit"
 )
 
-// CorosyncCmapctl emulates corosync-cmapctl for the keys that pcs and fence_scsi use. For example, "pcs quorum unblock"
-// asks whether this node waits and which nodes have joined, confirms that the others are off, and cancels the wait.
+// CorosyncCmapctl emulates corosync-cmapctl for the keys that pcs and fence_scsi use. For example, "pcs quorum unblock" reads
+// whether this node is waiting for its peer and which nodes have joined. It then confirms that the others are off, and sets
+// quorum.cancel_wait_for_all. Setting that key changes nothing here; it only fails if the node is still waiting.
 func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	return runCorosyncTool(ctx, stdio, "corosync-cmapctl", args, func(st api.Status) error {
 		option, names := "", args
@@ -47,7 +48,7 @@ func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// pairWaits reports whether this node of a pair is waiting for proof that its peer is off.
+// pairWaits reports whether this node of a two-node cluster is waiting for proof that its peer is off.
 func pairWaits(st api.Status) bool { return st.Pair != nil && pair.Waits(st.Pair.State) }
 
 type cmapKey struct {
@@ -57,8 +58,8 @@ type cmapKey struct {
 
 func (k cmapKey) String() string { return fmt.Sprintf("%s (%s) = %v", k.name, k.kind, k.value) }
 
-// cmapKeys returns the keys, which have the names of cmap_keys(7). fence_scsi makes a node's reservation key from the cluster's
-// name and the node's place in the list, so that place must stay the same when other nodes come and go.
+// cmapKeys returns the keys, named as in cmap_keys(7). fence_scsi derives a node's reservation key from the cluster name and the
+// node's index in nodelist, so the index comes from the node ID, and stays the same when other nodes are added or removed.
 func cmapKeys(st api.Status) []cmapKey {
 	var nodes, members []cmapKey
 	for _, n := range st.Nodes {

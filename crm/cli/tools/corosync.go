@@ -27,7 +27,7 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 		case hasOption(args, "f"):
 			return exit.Errorf(exit.Usage, "%q is not supported: use -s to print the quorum state, or -l to list the members", strings.Join(args, " "))
 		}
-		ignoreOthers(stdio, "corosync-quorumtool", args, "slpiH")
+		warnOfOtherArgs(stdio, "corosync-quorumtool", args, "slpiH")
 		switch {
 		case hasOption(args, "l"):
 			quorumMembers(stdio, st)
@@ -46,8 +46,8 @@ func hasOption(args []string, letters string) bool {
 	})
 }
 
-// ignoreOthers warns of the arguments that are not options with these letters.
-func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
+// warnOfOtherArgs warns of the arguments that are not options with these letters.
+func warnOfOtherArgs(stdio *cli.IO, tool string, args []string, letters string) {
 	var ignored []string
 	for _, a := range args {
 		if !strings.HasPrefix(a, "-") || strings.Trim(a[1:], letters) != "" {
@@ -58,19 +58,20 @@ func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
 	c.Ignore(ignored...)
 }
 
-// refuseVotes returns the error for -e and -v, which users try when they want the last node to continue alone.
+// refuseVotes returns the error for setting votes (-e, -v), which users try to let the last node continue alone. It names the
+// remedy.
 func refuseVotes(st api.Status) error {
 	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover. To remove a node's vote, run "crm cluster remove"`
-	switch p := st.Pair; {
-	case p == nil && st.HasPair():
+	switch pairStatus := st.Pair; {
+	case pairStatus == nil && st.HasPair():
 		remedy = `this node has no vote; "crm health" on a node that has one shows how to continue`
-	case p == nil:
-	case p.State == pair.ShownAlone:
+	case pairStatus == nil:
+	case pairStatus.State == pair.ShownAlone:
 		remedy = "no change is needed, because this node is already running without its peer"
-	case p.Trouble: // only the daemon knows whether the peer answers
-		remedy = p.Sentence
+	case pairStatus.Trouble: // use the daemon's advice: only it knows whether the peer still responds
+		remedy = pairStatus.Sentence
 	default:
-		remedy = fmt.Sprintf(`to continue without %s, make sure that it is powered off and run "stonith_admin --confirm %[1]s"`, p.Peer)
+		remedy = fmt.Sprintf(`to continue without %s, make sure that it is powered off and run "stonith_admin --confirm %[1]s"`, pairStatus.Peer)
 	}
 	return exit.Errorf(exit.Error, "votes cannot be set: %s", remedy)
 }
@@ -81,7 +82,7 @@ func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 		if hasOption(args, "RLkHrlu") { // these ask for a change
 			return exit.Errorf(exit.Usage, `%q is not supported: use -s to print the links, "crm cluster link" to change them, or "systemctl reload systoled" to reload systole.conf`, strings.Join(args, " "))
 		}
-		ignoreOthers(stdio, "corosync-cfgtool", args, "sb")
+		warnOfOtherArgs(stdio, "corosync-cfgtool", args, "sb")
 		stdio.Printf("Local node ID %d, transport systole\n", nodeID(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {
@@ -131,49 +132,50 @@ func runCorosyncTool(ctx context.Context, stdio *cli.IO, name string, args []str
 		return 0
 	}
 	c := &cmdline.Call{IO: stdio, Ctx: ctx, Tool: name}
-	return c.End(onCluster(func(p *program, _ []string) error {
+	work := onCluster(func(p *program, _ []string) error {
 		st, err := p.status()
 		if err != nil {
 			return exit.Errorf(exit.Error, "Cannot initialize QUORUM service: %w", err)
 		}
 		return print(st)
-	})(c, nil))
+	})
+	return c.End(work(c, nil))
 }
 
 // nodeID returns a node's numeric ID, or 0 if it is unknown. A node with a non-numeric ID gets a number above all others.
 func nodeID(st api.Status, name string) int {
-	highest, place := 0, 0
+	highest, position := 0, 0
 	for i, n := range st.Nodes {
 		id, _ := strconv.Atoi(n.ID)
 		if n.Name == name {
 			if id > 0 {
 				return id
 			}
-			place = i + 1
+			position = i + 1
 		}
 		highest = max(highest, id)
 	}
-	if place == 0 {
+	if position == 0 {
 		return 0
 	}
-	return highest + place
+	return highest + position
 }
 
 // votes counts the voters: all, and those online.
-func votes(st api.Status) (all, present int) {
+func votes(st api.Status) (all, online int) {
 	for _, n := range st.Nodes {
 		if n.Voter {
 			all++
 			if n.Online {
-				present++
+				online++
 			}
 		}
 	}
-	return all, present
+	return all, online
 }
 
 func quorumStatus(stdio *cli.IO, st api.Status) {
-	all, present := votes(st)
+	all, online := votes(st)
 	quorate := "No"
 	if st.Quorum {
 		quorate = "Yes"
@@ -183,10 +185,10 @@ func quorumStatus(stdio *cli.IO, st api.Status) {
 	if st.Quorum {
 		flags = "Quorate"
 	}
-	if st.HasPair() { // as with two_node, also while only one votes
+	if st.HasPair() { // report two nodes like Corosync's two_node mode, even if only one has a vote now
 		flags, all, needed = strings.Join(strings.Fields("2Node "+flags+" WaitForAll"), " "), 2, 1
 	}
-	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, needed, flags)
+	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, online, needed, flags)
 	quorumMembers(stdio, st)
 }
 

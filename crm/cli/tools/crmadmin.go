@@ -40,7 +40,8 @@ var Crmadmin = cmdline.Tool{
 			if err != nil {
 				return err
 			}
-			defer p.setTimeout(limit)()
+			cancel := p.setTimeout(limit)
+			defer cancel()
 			switch p.Command {
 			case "dc_lookup":
 				return p.printDC(*quiet)
@@ -80,25 +81,25 @@ func (p *program) controllerState(node string, quiet bool) error {
 		return err
 	}
 	node = knownSpelling(st, node)
-	word := "S_NOT_DC"
+	state := "S_NOT_DC"
 	if node == st.DC {
-		word = map[api.TransitionState]string{
+		state = map[api.TransitionState]string{
 			api.TransitionIdle: "S_IDLE", api.TransitionRunning: "S_TRANSITION_ENGINE", api.TransitionWaiting: "S_INTEGRATION",
 		}[st.Transition.State]
 	}
-	if st.DC == "" || word == "" {
-		word = "S_PENDING"
+	if st.DC == "" || state == "" {
+		state = "S_PENDING"
 	}
 	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == node })
 	switch {
 	case !known:
 		return exit.Errorf(exit.NoSuch, "there is no node %s", node)
 	case p.XML != nil:
-		p.XML.Add(cib.New("crmd", "node_name", node, "state", word, "result", "ok"))
+		p.XML.Add(cib.New("crmd", "node_name", node, "state", state, "result", "ok"))
 	case quiet:
-		p.Println(word)
+		p.Println(state)
 	default:
-		p.Printf(textController, node, word)
+		p.Printf(textController, node, state)
 	}
 	return nil
 }

@@ -42,14 +42,14 @@ var CrmNode = cmdline.Tool{
 			case "":
 				return exit.Errorf(exit.Usage, "specify what to print: -n, -i, -l, -p or -q")
 			}
-			return p.aboutNodes(p.Command)
+			return p.printNodeInfo(p.Command)
 		})
 	},
 }.Run
 
-// aboutNodes answers a query from the daemon's status. For a CIB file, it uses the host name and the file's nodes, so
+// printNodeInfo answers a query from the daemon's status. For a CIB file, it uses the host name and the file's nodes, so
 // that agents can be tried without a cluster.
-func (p *program) aboutNodes(question string) error {
+func (p *program) printNodeInfo(question string) error {
 	if !p.src.Live() {
 		switch question {
 		case "name":

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -54,11 +53,11 @@ func drbdHandler(name, about string, do func(mirror, *program) error, kernel drb
 				defer cancel()
 				p.Ctx = ctx
 				var err error
-				if m.own, err = p.localNode(); err != nil {
+				if m.localNode, err = p.localNode(); err != nil {
 					return err
 				}
 				if m.calledByDRBD(p) {
-					kernel.RecordHandler() // the daemon has just answered
+					kernel.RecordHandler() // record that the handler works: DRBD started it, and it reached the daemon
 				}
 				return do(m, p)
 			})
@@ -74,9 +73,9 @@ func (m mirror) calledByDRBD(p *program) bool {
 // detachedEnv is set in the background process that [detached] starts.
 const detachedEnv = "SYSTOLE_APART"
 
-// detached wraps a handler so that it returns to DRBD at once, and runs in a background process. While DRBD waits for
-// the handler, the peer does not learn that the resync has ended, and a stop blocks. A call from the agent runs in the
-// foreground, because the agent needs the result.
+// detached wraps a handler so that it returns to DRBD at once, and continues in a background process. This is needed because,
+// while DRBD waits for a handler, the peer does not learn that the resync has ended, and stopping the resource blocks. A call
+// from the agent runs in the foreground, because the agent needs the result.
 func detached(do func(mirror, *program) error, spawn func(env string) error) func(mirror, *program) error {
 	return func(m mirror, p *program) error {
 		if !m.calledByDRBD(p) || p.Getenv(detachedEnv) != "" {
@@ -110,19 +109,19 @@ const (
 
 // mirror is a DRBD resource, as seen from this node.
 type mirror struct {
-	kernel        drbd.Tools
-	resource, own string // the DRBD resource, and this node's name
-	peers         []string
+	kernel              drbd.Tools
+	resource, localNode string // the DRBD resource, and this node's name
+	peers               []string
 }
 
 // fence takes the hold as soon as no other node can be in the promoted role. It gives up if DRBD no longer needs it.
 //
-// DRBD is read after the CIB, and the write requires that version of the CIB. So the hold is never taken on a state of
-// DRBD that is older than a demotion which the cluster has recorded.
+// The order matters: DRBD's state is read after the CIB, and the write fails if the CIB has changed since. Otherwise this
+// node could be demoted after the check, and still take the hold.
 func (m mirror) fence(p *program) error {
-	wasPromoted := false // DRBD also asks on a secondary, before it promotes it
+	wasPromoted := false // DRBD also calls the handler on a secondary that it is about to promote
 	for {
-		c, blocker := p.readWithTimeout()
+		c, retryErr := p.readWithTimeout()
 		disk, err := m.kernel.State(p.Ctx, m.resource)
 		if err != nil && !wasPromoted {
 			return err
@@ -133,21 +132,21 @@ func (m mirror) fence(p *program) error {
 			}
 			wasPromoted = disk.Promoted()
 		}
-		blocker = cmp.Or(blocker, err) // a primary's writes may be waiting, so one failed read is no reason to give up
-		if blocker == nil {
-			change, answer, err := m.takeHold(c, time.Now())
+		retryErr = cmp.Or(retryErr, err) // a primary's writes may be waiting, so one failed read is no reason to give up
+		if retryErr == nil {
+			change, exitCode, err := m.takeHold(c, time.Now())
 			if err == nil {
 				err = p.writeWithTimeout(change)
 			} else if exit.Of(err) != exit.TempFail {
 				return err
 			}
 			if err == nil {
-				return cmdline.ExitSilently(answer)
+				return cmdline.ExitSilently(exitCode)
 			}
-			blocker = err
+			retryErr = err
 		}
-		if !wake.Sleep(p.Ctx, retryAfter(blocker, time.Since(p.now))) {
-			return fmt.Errorf("%s: %w", m.resource, blocker)
+		if !wake.Sleep(p.Ctx, retryAfter(retryErr, time.Since(p.now))) {
+			return fmt.Errorf("%s: %w", m.resource, retryErr)
 		}
 	}
 }
@@ -190,37 +189,38 @@ func (p *program) writeWithTimeout(change source.Change) error {
 
 // takeHold returns the change that takes the hold, and the exit status for DRBD once it is committed. If this node
 // already has the hold, the change still raises the CIB's version, so that a concurrent release is refused.
-func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, answer exit.Code, err error) {
+func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, exitCode exit.Code, err error) {
 	s := status.Unpack(c.Root(), now)
 	top, err := m.clone(s)
 	if err != nil {
 		return change, 0, err
 	}
-	for pl := range places(s, top) {
-		if n, _ := s.Node(pl.node); pl.promoted && pl.node != m.own && !entry.ReadRecord(n.State).Silent() {
+	for _, pl := range places(s, top) {
+		n, _ := s.Node(pl.node)
+		if pl.promoted && pl.node != m.localNode && !entry.ReadRecord(n.State).Silent() { // Silent means known to run nothing
 			return change, 0, exit.Errorf(exit.TempFail, "%s may still be in the promoted role on %s, and that node has not been confirmed down", top.BaseID, pl.node)
 		}
 	}
-	answer = peerFenced
+	exitCode = peerFenced
 	if len(m.peers) == 0 { // without a name, the peer cannot be known to be off
-		answer = peerOutdated
+		exitCode = peerOutdated
 	}
 	for _, peer := range m.peers {
 		if n, known := s.Node(peer); !known || n.State == nil || !entry.ReadRecord(n.State).Silent() {
-			answer = peerOutdated
+			exitCode = peerOutdated
 		}
 	}
 	v := c.Version()
-	change = source.Change{Expect: &v, Client: "drbd-fence-peer", Comment: fmt.Sprintf("%s: only %s has the newest data", m.resource, m.own)}
+	change = source.Change{Expect: &v, Client: "drbd-fence-peer", Comment: fmt.Sprintf("%s: only %s has the newest data", m.resource, m.localNode)}
 	switch holder := m.holder(c, top.BaseID); holder {
-	case m.own:
+	case m.localNode:
 		change.Ops = []cib.Op{{Kind: cib.OpBump}}
 	case "":
 		change.Ops = []cib.Op{{Kind: cib.OpCreate, Section: "constraints", Data: m.constraint(top.BaseID)}}
 	default:
 		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s), so this node must not be promoted", m.resource, holder, m.id("", top.BaseID))
 	}
-	return change, answer, nil
+	return change, exitCode, nil
 }
 
 // clone returns the top-level cluster resource that manages the DRBD resource.
@@ -241,7 +241,7 @@ func (m mirror) id(part, clone string) string {
 }
 
 func (m mirror) constraint(clone string) *cib.Element {
-	hold := pair.Hold{ID: m.id("", clone), RuleID: m.id("rule-", clone), ExpressionID: m.id("expr-", clone), Clone: clone, Role: "Master", Node: m.own}
+	hold := pair.Hold{ID: m.id("", clone), RuleID: m.id("rule-", clone), ExpressionID: m.id("expr-", clone), Clone: clone, Role: "Master", Node: m.localNode}
 	return hold.Element()
 }
 
@@ -259,9 +259,9 @@ func (m mirror) holder(c *cib.CIB, clone string) string {
 	return ""
 }
 
-// unfence releases the hold if the mirror is in sync. On the holder that is safe at once: before it writes alone again,
-// it retakes the hold, which makes this write fail its version check. The other node may have been disconnected without
-// knowing it yet, so there the mirror must stay in sync for as long as DRBD needs to notice.
+// unfence releases the hold if the mirror is in sync. The holder may do so at once: if it loses its peer again, it retakes the
+// hold, and this write fails its version check. The other node may be disconnected without knowing it yet, so it first watches
+// the mirror for as long as DRBD needs to detect a lost connection.
 func (m mirror) unfence(p *program) error {
 	for {
 		c, err := p.src.Read(p.Ctx)
@@ -276,19 +276,20 @@ func (m mirror) unfence(p *program) error {
 		if holder == "" {
 			return nil
 		}
-		var notice time.Duration
-		if holder != m.own {
-			if notice, err = m.kernel.Notice(p.Ctx, m.resource); err != nil {
+		var detectionTime time.Duration
+		if holder != m.localNode {
+			if detectionTime, err = m.kernel.Notice(p.Ctx, m.resource); err != nil {
 				return err
 			}
 		}
-		if err := m.staysInSync(p, notice); err != nil {
+		if err := m.staysInSync(p, detectionTime); err != nil {
 			return err
 		}
 		v := c.Version()
 		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is in sync",
 			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.id("", top.BaseID))}}})
-		if !slices.Contains([]exit.Code{exit.Old, exit.TempFail}, exit.Of(err)) || !wake.Sleep(p.Ctx, retryAfter(err, time.Since(p.now))) {
+		retryable := exit.Of(err) == exit.Old || exit.Of(err) == exit.TempFail
+		if !retryable || !wake.Sleep(p.Ctx, retryAfter(err, time.Since(p.now))) {
 			return err
 		}
 	}

@@ -106,7 +106,7 @@ func TestHoldOfWhoTakesOver(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := (mirror{resource: "r0", own: "b", peers: []string{"a"}}).takeHold(c, time.Now()); exit.Of(err) != exit.TempFail {
+		if _, _, err := (mirror{resource: "r0", localNode: "b", peers: []string{"a"}}).takeHold(c, time.Now()); exit.Of(err) != exit.TempFail {
 			t.Errorf("while a is %s: %v", state, err)
 		}
 	}

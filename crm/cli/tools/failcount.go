@@ -33,7 +33,8 @@ var CrmFailcount = cmdline.Tool{
 		cmdline.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(longAliases(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
 		return onCluster(func(p *program, _ []string) (err error) {
-			switch a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE")); {
+			a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE"))
+			switch {
 			case a.resource == "":
 				return exit.Errorf(exit.Usage, "specify the resource with -r")
 			case p.Command == "update" && p.Value != "0":
@@ -72,24 +73,25 @@ func (a *resourceCall) failcount(p *program) error {
 	if a.operation != "" {
 		operation = fmt.Sprintf("%s_%d", a.operation, interval.Milliseconds())
 	}
-	meant := map[string]bool{a.resource: true}
+	selected := map[string]bool{a.resource: true}
 	for i := range s.Resources {
 		if r := &s.Resources[i]; partOf(s, r, a.resource) {
-			meant[r.BaseID], meant[r.HistoryName()] = true, true
+			selected[r.BaseID], selected[r.HistoryName()] = true, true
 		}
 	}
-	_, unknown := lookupResource(s, a.resource)
+	_, lookupErr := lookupResource(s, a.resource)
 	total := score.Score(0)
 	for _, t := range attrs {
 		f, _ := model.ParseFailureAttr(t.Name)
-		if f.Count && meant[f.Resource] && (operation == "" || f.Operation == operation) {
-			total, unknown = total.Add(score.ParseOr(t.Value, 0)), nil // a count can outlive its resource
+		if f.Count && selected[f.Resource] && (operation == "" || f.Operation == operation) {
+			total = total.Add(score.ParseOr(t.Value, 0))
+			lookupErr = nil // a deleted resource may still have a fail count
 		}
 	}
-	if unknown != nil {
-		return unknown
+	if lookupErr != nil {
+		return lookupErr
 	}
 	name := model.FailureAttr{Resource: a.resource, Operation: operation, Count: true}.String()
-	(&attribute{typ: "status", quiet: a.quiet}).print(p, name, total.String())
+	(&attribute{section: "status", quiet: a.quiet}).print(p, name, total.String())
 	return nil
 }

@@ -20,16 +20,16 @@ type optionList struct {
 	parameters  []resources.Parameter
 }
 
-func defineAll(fs *pflag.FlagSet) {
+func defineAllFlag(fs *pflag.FlagSet) {
 	fs.Bool("all", false, "accepted with --list-options, which always lists all options")
 }
 
-// listClusterOptions is crm_attribute --list-options.
+// listClusterOptions implements crm_attribute --list-options.
 func listClusterOptions(p *program, fs *pflag.FlagSet) error {
 	if p.Value != "cluster" {
 		return exit.Errorf(exit.Usage, "there are no options of the type %q; use --list-options=cluster", p.Value)
 	}
-	for name := range strings.FieldsSeq(whichAttribute) {
+	for name := range strings.FieldsSeq(attributeSelectors) {
 		if fs.Changed(name) {
 			p.Ignore("--" + name + ", which does not apply to --list-options")
 		}
@@ -37,14 +37,14 @@ func listClusterOptions(p *program, fs *pflag.FlagSet) error {
 	list := optionList{name: "cluster-options", title: "Cluster options"}
 	for _, name := range options.Properties() {
 		property, _ := options.Property(name)
-		property.Name = name // some have two names
+		property.Name = name // an option with two names is listed under each
 		list.parameters = append(list.parameters, property)
 	}
 	list.print(p)
 	return nil
 }
 
-// listResourceOptions is crm_resource --list-options.
+// listResourceOptions implements crm_resource --list-options.
 func listResourceOptions(p *program) error {
 	switch p.Value {
 	case "fencing":

@@ -37,7 +37,7 @@ func (p *program) node(typed string) (string, error) {
 	switch {
 	case typed == "" || typed == "localhost":
 		return p.localNode()
-	case typed == p.Getenv("OCF_RESKEY_CRM_meta_on_node"): // saves agents a request
+	case typed == p.Getenv("OCF_RESKEY_CRM_meta_on_node"): // an agent names its own node, so no lookup is needed
 	case p.src.Live():
 		if st, err := p.status(); err == nil {
 			return knownSpelling(st, typed), nil
@@ -68,7 +68,6 @@ func (p *program) status() (api.Status, error) {
 	return st, source.WithExitCode(err)
 }
 
-// nodeElement finds the node entry; an unknown name is refused as Pacemaker does.
 func nodeElement(root *cib.Element, name string) (*cib.Element, error) {
 	if n := change.Node(root, name); n != nil {
 		return n, nil
@@ -88,7 +87,7 @@ func (p *program) stateWith(node string) (*status.Status, error) {
 	return s, nil
 }
 
-// transient reads transient attributes from the daemon, which also knows the unwritten ones, or from the CIB file.
+// transient reads transient attributes from the daemon, which also has those not yet in the CIB, or else from the CIB file.
 func (p *program) transient(node, name string) ([]api.Attr, error) {
 	if client, err := p.src.Client(); err == nil {
 		list, err := client.Attrs(p.Ctx, node, name)
@@ -138,19 +137,19 @@ func (p *program) setTransient(u api.AttrUpdate) error {
 }
 
 // setNodeState changes the transient attributes below a node_state.
-func setNodeState(root, ns *cib.Element, u api.AttrUpdate) *cib.Element {
-	ta := ns.Child("transient_attributes")
-	grown := ns
-	if ta == nil {
-		ta = cib.New("transient_attributes", "id", ns.ID())
-		grown = ns.Append(ta)
+func setNodeState(root, state *cib.Element, u api.AttrUpdate) *cib.Element {
+	attrs := state.Child("transient_attributes")
+	withAttrs := state
+	if attrs == nil {
+		attrs = cib.New("transient_attributes", "id", state.ID())
+		withAttrs = state.Append(attrs)
 	}
-	a := change.Attr{Tag: "instance_attributes", Name: u.Name, Set: u.Set, Default: "status-" + ns.ID()}
+	a := change.Attr{Tag: "instance_attributes", Name: u.Name, Set: u.Set, Default: "status-" + state.ID()}
 	var changed *cib.Element
 	if u.Value == nil {
-		changed, _, _ = change.Delete(ta, a)
+		changed, _, _ = change.Delete(attrs, a)
 	} else {
-		changed, _, _ = change.Set(ta, a, applyIncrement(u.Name, *u.Value, change.Find(ta, a)))
+		changed, _, _ = change.Set(attrs, a, applyIncrement(u.Name, *u.Value, change.Find(attrs, a)))
 	}
-	return change.With(root, ns, change.With(grown, ta, changed))
+	return change.With(root, state, change.With(withAttrs, attrs, changed))
 }

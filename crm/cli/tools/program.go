@@ -1,5 +1,5 @@
 // Package tools implements the Pacemaker-named programs that agents, scripts and other shells call: crm_resource,
-// crm_attribute, crm_node and the like. [Programs] lists them, and package call parses their options.
+// crm_attribute, crm_node and the like. [Programs] lists them, and package cmdline parses their options.
 //
 // This package must never import the shell or its dependencies: agents start these tools very often, and every linked
 // package slows the start.
@@ -28,7 +28,7 @@ func onCluster(work func(p *program, args []string) error) cmdline.Work {
 	return func(c *cmdline.Call, args []string) error {
 		p := &program{Call: c, src: source.Open(c.Getenv), now: time.Now()}
 		err := work(p, args)
-		if exit.Of(err) == exit.Disconnect && p.src.Live() && c.XML == nil { // agents look for these words
+		if exit.Of(err) == exit.Disconnect && p.src.Live() && c.XML == nil { // agents search stderr for this text
 			fmt.Fprintf(c.Err, textNoCluster, c.Tool)
 		}
 		return err

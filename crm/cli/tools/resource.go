@@ -30,15 +30,15 @@ type resourceCall struct {
 
 // These lists of options are accepted by several commands.
 const (
-	ofAttribute = "resource node meta utilization set-name nvpair"
-	ofMove      = "resource node lifetime promoted"
-	ofAgent     = "resource timeout"
+	attributeOptions = "resource node meta utilization set-name nvpair"
+	moveOptions      = "resource node lifetime promoted"
+	agentOptions     = "resource timeout"
 )
 
-// These lists of options are refused by several commands, because they ask for a narrower change.
+// These options narrow a change. Commands that cannot honour them refuse them: ignoring them would change more than was asked.
 const (
-	byAgent = "class provider agent"
-	inPart  = "node meta utilization set-name nvpair operation interval lifetime promoted expired"
+	agentSelectors   = "class provider agent"
+	narrowingOptions = "node meta utilization set-name nvpair operation interval lifetime promoted expired"
 )
 
 var resourceCommands = []cmdline.Command{
@@ -57,11 +57,11 @@ var resourceCommands = []cmdline.Command{
 	{Name: "show-metadata", Help: "print the metadata of `class[:provider]:agent`", ReadOnly: true},
 	{Name: "query-xml", Short: "q", Help: "print the resource's XML with its template expanded", Takes: "resource", ReadOnly: true},
 	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as configured", Takes: "resource", ReadOnly: true},
-	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute, ReadOnly: true},
+	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: attributeOptions, ReadOnly: true},
 	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's XML element", Takes: "resource", ReadOnly: true},
 	{
 		Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's XML element (requires -t and -v)",
-		Takes: "resource parameter-value", Refuses: inPart,
+		Takes: "resource parameter-value", Refuses: narrowingOptions,
 	},
 	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node", ReadOnly: true},
 	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive", ReadOnly: true},
@@ -72,33 +72,33 @@ var resourceCommands = []cmdline.Command{
 	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node", ReadOnly: true},
 	{
 		Name: "validate", Help: "ask the agent to validate the configuration, optionally at this check `level`",
-		NoOptValue: "0", Takes: ofAgent + " class provider agent option", Assignments: true, ReadOnly: true,
+		NoOptValue: "0", Takes: agentOptions + " class provider agent option", Assignments: true, ReadOnly: true,
 	},
-	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval", Refuses: byAgent + " promoted expired"},
+	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval", Refuses: agentSelectors + " promoted expired"},
 	{
 		Name: "refresh", Short: "R", Help: "clear all history and probe again",
-		Takes: "resource node", Refuses: byAgent + " promoted expired operation interval",
+		Takes: "resource node", Refuses: agentSelectors + " promoted expired operation interval",
 	},
 	{
 		Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v",
-		Takes: ofAttribute + " parameter-value recursive", Refuses: "lifetime promoted operation interval",
+		Takes: attributeOptions + " parameter-value recursive", Refuses: "lifetime promoted operation interval",
 	},
-	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: ofAttribute, Refuses: "lifetime promoted operation interval"},
-	{Name: "move", Short: "M", Help: "move the resource to another node", Takes: ofMove},
-	{Name: "ban", Short: "B", Help: "ban the resource from a node", Takes: ofMove},
+	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: attributeOptions, Refuses: "lifetime promoted operation interval"},
+	{Name: "move", Short: "M", Help: "move the resource to another node", Takes: moveOptions},
+	{Name: "ban", Short: "B", Help: "ban the resource from a node", Takes: moveOptions},
 	{Name: "clear", Short: "U", Help: "remove the constraints created by --move and --ban", Takes: "resource node promoted expired"},
-	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource", Refuses: inPart},
+	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource", Refuses: narrowingOptions},
 	{Name: "fail", Short: "F", Help: "tell the cluster that the resource has failed", Takes: "resource node"},
 	{Name: "restart", Help: "restart the resource; with -N, only on that node", Takes: "resource node timeout", Refuses: "promoted"},
 	{Name: "wait", Help: "wait until the cluster is idle", Takes: "timeout resource node", ReadOnly: true},
 	{Name: "digests", Help: "print the parameter digests", Takes: "resource node", Assignments: true, ReadOnly: true},
-	{Name: "force-demote", Help: "demote the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
-	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
-	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
-	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
+	{Name: "force-demote", Help: "demote the resource on this node, bypassing the cluster", Takes: agentOptions + " node", Assignments: true},
+	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: agentOptions + " node", Assignments: true},
+	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: agentOptions + " node", Assignments: true},
+	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: agentOptions + " node", Assignments: true},
 	{
 		Name: "force-check", Help: "check the resource on this node, optionally at this check `level`",
-		NoOptValue: "0", Takes: ofAgent, Assignments: true, ReadOnly: true,
+		NoOptValue: "0", Takes: agentOptions, Assignments: true, ReadOnly: true,
 	},
 }
 
@@ -145,7 +145,7 @@ var CrmResource = cmdline.Tool{
 		fs.SetNormalizeFunc(longAliases(map[string]string{
 			"migrate": "move", "un-move": "clear", "un-migrate": "clear", "unmove": "clear", "reprobe": "refresh", "host": "node", "force-monitor": "force-check", "resource-id": "resource",
 		}))
-		defineAll(fs)
+		defineAllFlag(fs)
 		return onCluster(func(p *program, words []string) (err error) {
 			if *file != "" {
 				p.src = source.At(source.Place{Kind: source.File, Path: *file}, p.Getenv)
@@ -237,14 +237,14 @@ func (a *resourceCall) run(p *program, command, param string) error {
 	case "validate":
 		return a.validate(p, param)
 	}
-	if err := a.onlyHere(p); err != nil {
+	if err := a.requireLocalNode(p); err != nil {
 		return err
 	}
 	return a.forceAction(p, strings.TrimPrefix(command, "force-"), "")
 }
 
-// onlyHere refuses a --node other than the local one, for a command that always acts here.
-func (a *resourceCall) onlyHere(p *program) error {
+// requireLocalNode refuses a --node other than the local one, for a command that always acts here.
+func (a *resourceCall) requireLocalNode(p *program) error {
 	if a.node == "" {
 		return nil
 	}

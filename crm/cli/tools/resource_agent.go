@@ -34,11 +34,11 @@ func (a *resourceCall) forceAction(p *program, action, level string) error {
 	if err != nil {
 		return err
 	}
-	return a.throughDaemon(p, "force-"+action, req)
+	return a.runViaDaemon(p, "force-"+action, req)
 }
 
-// throughDaemon has the daemon run the agent of a configured resource: only the daemon has its secrets.
-func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceRequest) error {
+// runViaDaemon has the daemon run the agent of a configured resource: only the daemon has its secrets.
+func (a *resourceCall) runViaDaemon(p *program, what string, req api.ForceRequest) error {
 	client, err := p.src.Client()
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (a *resourceCall) validate(p *program, level string) error {
 	case err != nil:
 		return err
 	case a.resource != "" && p.src.Live():
-		return a.throughDaemon(p, "validate", req)
+		return a.runViaDaemon(p, "validate", req)
 	case a.resource == "" && (a.class == "" || a.agent == ""):
 		return exit.Errorf(exit.Usage, "specify the resource with -r, or the agent with --class, --provider and --agent")
 	}
@@ -107,7 +107,7 @@ func (a *resourceCall) printAgentResult(p *program, what string, agent resources
 
 // actionElement returns an agent's result in the XML form that pcs parses.
 func (a *resourceCall) actionElement(what string, agent resources.AgentID, reply api.ForceReply) *cib.Element {
-	with := func(e *cib.Element, name, value string) *cib.Element {
+	withIfSet := func(e *cib.Element, name, value string) *cib.Element {
 		if value == "" {
 			return e
 		}
@@ -119,8 +119,8 @@ func (a *resourceCall) actionElement(what string, agent resources.AgentID, reply
 	}
 	code, execution := strconv.Itoa(reply.Code), strconv.Itoa(reply.Status)
 	e := cib.New("resource-agent-action", "action", what, "class", string(agent.Class), "type", agent.Type)
-	e = with(with(e, "rsc", a.resource), "provider", agent.Provider).Append(overrides,
-		with(cib.New("agent-status", "code", code, "message", codeText(reply.Code), "execution_code", execution, "execution_message", statusText(execution)), "reason", reply.Reason))
+	e = withIfSet(withIfSet(e, "rsc", a.resource), "provider", agent.Provider).Append(overrides,
+		withIfSet(cib.New("agent-status", "code", code, "message", codeText(reply.Code), "execution_code", execution, "execution_message", statusText(execution)), "reason", reply.Reason))
 	if out := cmp.Or(reply.Output, reply.Reason); out != "" {
 		e = e.Append(cib.New("command", "code", code).Append(cib.New("output", "source", "stderr").WithText(cib.Clean(out))))
 	}
@@ -173,7 +173,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if err != nil || len(list) == 0 {
 			return exit.Errorf(exit.NoSuch, "there are no agents of class %s, provider %s", class, cmp.Or(provider, "*"))
 		}
-		if provider == ownProvider { // pcs refuses the short name of an agent that it finds under two providers
+		if provider == ownProvider { // hide agents that another provider has too: pcs rejects ambiguous short names
 			list = slices.DeleteFunc(list, func(name string) bool { return len(agents.Providers(p.Ctx, name)) > 1 })
 		}
 		e := cib.New("agents", "standard", class)
@@ -191,7 +191,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 	if err != nil {
 		return exit.Errorf(exit.Error, "%w", err)
 	}
-	// The schema by which pcs judges an agent knows no private parameters.
+	// pcs validates the metadata against a schema that does not allow the attribute "private".
 	p.metadata(strings.ReplaceAll(string(doc), ` private="1"`, ""))
 	return nil
 }

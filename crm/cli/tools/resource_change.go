@@ -77,31 +77,31 @@ func (a *resourceCall) relocate(p *program, command string) error {
 }
 
 func (a *resourceCall) clear(p *program) error {
-	var ids, left []string
+	var ids, kept []string
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		s := status.Unpack(root, p.now)
-		everything := a.expired && a.resource == ""
-		if _, err := lookupResource(s, a.resource); err != nil && !everything {
+		allResources := a.expired && a.resource == ""
+		if _, err := lookupResource(s, a.resource); err != nil && !allResources {
 			return nil, err
 		}
 		c := change.ClearFilter{Resource: a.resource, Node: a.node, AnyPrefer: a.force, Promoted: a.promoted}
 		if a.expired {
 			c.Expired = func(rule *cib.Element) bool {
-				dates := slices.Collect(rule.Each("date_expression")) // the other condition names the node
+				dates := slices.Collect(rule.Each("date_expression")) // only the lifetime counts, not the rule's test of the node name
 				return len(dates) > 0 && rules.Eval(rule.WithChildren(dates...), rules.Facts{Now: p.now}).State == rules.Expired
 			}
 		}
 		ids = nil // the edit may be tried again
-		if !everything {
+		if !allResources {
 			root, ids = change.Clear(root, c)
 			c.Promoted = false // find the constraints that only --promoted has spared, for a warning
-			_, left = change.Clear(root, c)
+			_, kept = change.Clear(root, c)
 			return root, nil
 		}
 		for e := range root.Path("configuration", "constraints").Each("rsc_location") {
 			c.Resource = e.Get("rsc")
-			next, gone := change.Clear(root, c)
-			root, ids = next, append(ids, gone...)
+			next, removed := change.Clear(root, c)
+			root, ids = next, append(ids, removed...)
 		}
 		return root, nil
 	})
@@ -109,7 +109,7 @@ func (a *resourceCall) clear(p *program) error {
 		for _, id := range ids {
 			p.Printf(textCleared, id)
 		}
-		for _, id := range left {
+		for _, id := range kept {
 			fmt.Fprintf(p.Err, "%s: the constraint %s was not removed, because it applies to all roles; omit --promoted to remove it\n", p.Tool, id)
 		}
 	}

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -22,8 +23,8 @@ func (a *resourceCall) constraints(p *program, recursive bool) error {
 	}
 	id := r.BaseID
 	if !a.force { // for a member, use its outermost group or clone
-		if e, in := change.Resource(c.Root(), id); e != nil && in != nil {
-			id = in.ID()
+		if e, parent := change.Resource(c.Root(), id); e != nil && parent != nil {
+			id = parent.ID()
 			if _, outer := change.Resource(c.Root(), id); outer != nil {
 				id = outer.ID()
 			}
@@ -38,15 +39,16 @@ func (a *resourceCall) constraints(p *program, recursive bool) error {
 	return nil
 }
 
-// pairwise returns the constraints, with each colocation of sets, tags or templates replaced by the pairs that the scheduler makes of it.
+// pairwise returns the constraints, with each colocation of sets, tags or templates expanded into colocations of two resources.
 func pairwise(root *cib.Element, now time.Time) (list model.Constraints) {
 	r := scheduler.Schedule(root, now, scheduler.Options{})
 	role := func(limit status.Role) string {
 		return map[status.Role]string{status.RolePromoted: "Promoted", status.RoleUnpromoted: "Unpromoted"}[limit]
 	}
 	for _, c := range r.Status.Config.Constraints {
-		k, is := c.(*model.Colocation)
-		if !is || change.FindResource(r.Status, k.Dependent) != nil && change.FindResource(r.Status, k.Primary) != nil && k.Sets == nil {
+		k, isColocation := c.(*model.Colocation)
+		isPlain := isColocation && change.FindResource(r.Status, k.Dependent) != nil && change.FindResource(r.Status, k.Primary) != nil && k.Sets == nil
+		if !isColocation || isPlain {
 			list = append(list, c)
 			continue
 		}
@@ -113,18 +115,16 @@ func (t *constraintTree) colocated(id, indent, bullet string, dependents bool) {
 		if !ok {
 			continue
 		}
-		mine, other, role := l.Primary, l.Dependent, l.PrimaryRole
+		self, other, role := l.Primary, l.Dependent, l.PrimaryRole
 		title, word := fmt.Sprintf("Resources colocated with %s:", id), "needs"
 		if !dependents {
-			mine, other = l.Dependent, l.Primary
+			self, other = l.Dependent, l.Primary
 			title, word = fmt.Sprintf("Resources %s is colocated with:", id), "with"
 		}
-		if mine != id {
+		if self != id {
 			continue
 		}
-		if now := map[string]string{"Master": "Promoted", "Slave": "Unpromoted"}[role]; now != "" {
-			role = now
-		}
+		role = cmp.Or(map[string]string{"Master": "Promoted", "Slave": "Unpromoted"}[role], role) // translate legacy names
 		if t.p.XML != nil {
 			e := cib.New("rsc_colocation", "id", l.ID, "rsc", l.Dependent, "with-rsc", l.Primary, "score", l.Score)
 			if role != "" {

@@ -14,8 +14,9 @@ import (
 	"systole/crm/transition"
 )
 
-// digests implements crm_resource --digests. It prints the hashes by which the scheduler detects changed parameters: of
-// all, of the non-private ones, and of those that need a restart. The node's history says which are which.
+// digests implements crm_resource --digests. It prints the hashes by which the scheduler detects changed parameters: one of all
+// parameters, one of the non-private ones, and one of those whose change needs a restart. The node's operation history records
+// which parameters are private, and which need a restart.
 func (a *resourceCall) digests(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
@@ -46,11 +47,11 @@ func (a *resourceCall) digests(p *program) error {
 	}
 
 	e := cib.New("digests", "resource", a.resource, "node", a.node, "task", task, "interval", interval+"ms")
-	digest := func(kind, words string, counts func(name string) bool) {
+	addDigest := func(kind, label string, includes func(name string) bool) {
 		var attrs []cib.Attr
 		shown := cib.New("parameters")
 		for _, name := range slices.Sorted(maps.Keys(params)) {
-			if counts(name) {
+			if includes(name) {
 				attrs = append(attrs, cib.Attr{Name: name, Value: params[name]})
 				if cib.IsName(name) {
 					shown = shown.With(name, params[name])
@@ -59,15 +60,15 @@ func (a *resourceCall) digests(p *program) error {
 		}
 		hash := transition.Digest(attrs, true)
 		e = e.Append(cib.New("digest", "type", kind, "hash", hash).Append(shown))
-		p.Printf("%s (%s parameters)\n", hash, words)
+		p.Printf("%s (%s parameters)\n", hash, label)
 	}
 	listed := func(attr, name string) bool { return slices.Contains(strings.Fields(op.Get(attr)), name) }
-	digest("all", "all", func(string) bool { return true })
-	digest("nonprivate", "non-private", func(name string) bool {
+	addDigest("all", "all", func(string) bool { return true })
+	addDigest("nonprivate", "non-private", func(name string) bool {
 		return !listed("op-secure-params", name) && name != "CRM_meta_timeout" && !(r.FenceDevice && strings.HasPrefix(name, "pcmk_"))
 	})
 	if op.Get("op-restart-digest") != "" {
-		digest("nonreloadable", "non-reloadable", func(name string) bool { return listed("op-force-restart", name) })
+		addDigest("nonreloadable", "non-reloadable", func(name string) bool { return listed("op-force-restart", name) })
 	}
 	if p.XML != nil {
 		p.XML.Add(e)
@@ -84,5 +85,8 @@ func digestedOp(history *cib.Element) *cib.Element {
 	if i := slices.IndexFunc(ops, func(op *cib.Element) bool { return op.Get("op-restart-digest") != "" }); i >= 0 {
 		return ops[i]
 	}
-	return append(ops, cib.New("op", "operation", "start"))[0]
+	if len(ops) > 0 {
+		return ops[0]
+	}
+	return cib.New("op", "operation", "start")
 }

@@ -33,7 +33,7 @@ func (a *resourceCall) operations(p *program, all bool) error {
 				ops = currentOps(ops)
 			}
 			for _, op := range ops {
-				p.operation(s, r, h, op, n.Name)
+				p.operation(r, h, op, n.Name)
 			}
 		}
 	}
@@ -55,8 +55,8 @@ func currentOps(ops []*cib.Element) []*cib.Element {
 	return ops
 }
 
-// operation prints the entry op of the history h. r is nil if the resource is unknown.
-func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Element, node string) {
+// operation prints one operation from the history h of a resource on a node. r is nil if the resource is unknown.
+func (p *program) operation(r *status.Resource, h, op *cib.Element, node string) {
 	agent := resources.AgentID{Class: resources.Class(h.Get("class")), Provider: h.Get("provider"), Type: h.Get("type")}
 	state := "Stopped"
 	if r != nil {
@@ -96,7 +96,7 @@ func statusText(code string) string {
 	}[code]
 }
 
-// parseEpoch reads seconds since 1970.
+// parseEpoch parses a timestamp in seconds since 1970. It returns false if the text is not a positive number.
 func parseEpoch(text string) (time.Time, bool) {
 	var n int64
 	if _, err := fmt.Sscanf(text, "%d", &n); err != nil || n <= 0 {

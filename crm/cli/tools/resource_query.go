@@ -76,8 +76,7 @@ func (a *resourceCall) list(p *program) error {
 	return nil
 }
 
-// withoutNodes takes the nodes out of a primitive's line, where crm_resource,
-// unlike crm_mon, does not name them.
+// withoutNodes removes the node names from a primitive's line. crm_mon shows them, but crm_resource does not.
 func withoutNodes(s *status.Status, line string) string {
 	head, state, ok := strings.Cut(line, ":\t ")
 	if !ok {
@@ -183,9 +182,9 @@ func (a *resourceCall) locate(p *program) error {
 	if r.ID != a.resource && r.Instance != "" { // all instances of a clone's member
 		r = &s.Resources[s.Top(r.Index)]
 	}
-	places := slices.Collect(places(s, r))
+	active := places(s, r)
 	e := cib.New("nodes", "resource", a.resource)
-	for _, pl := range places {
+	for _, pl := range active {
 		node := cib.New("node").WithText(pl.node)
 		if pl.promoted {
 			node = node.With("state", "promoted")
@@ -203,7 +202,7 @@ func (a *resourceCall) locate(p *program) error {
 	}
 	if p.XML != nil {
 		p.XML.Add(e)
-	} else if len(places) == 0 {
+	} else if len(active) == 0 {
 		fmt.Fprintf(p.Err, textNotRunning, a.resource)
 	}
 	return nil
@@ -215,35 +214,27 @@ type place struct {
 	promoted bool
 }
 
-// places yields the nodes on which a resource is active. A clone's instances come in reverse order, and a group is
+// places returns the nodes on which a resource is active. A clone's instances come in reverse order, and a group is
 // represented by its first active member.
-func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
-	return func(yield func(place) bool) {
-		if r.Kind == model.Group {
-			for _, c := range r.Children {
-				if m := &s.Resources[c]; m.IsActive() {
-					places(s, m)(yield)
-					return
-				}
-			}
-			return
-		}
-		if len(r.Children) > 0 {
-			for _, c := range slices.Backward(r.Children) {
-				for pl := range places(s, &s.Resources[c]) {
-					if !yield(pl) {
-						return
-					}
-				}
-			}
-			return
-		}
-		for _, n := range r.Active {
-			if !yield(place{s.Nodes[n].Name, r.Role == status.RolePromoted}) {
-				return
+func places(s *status.Status, r *status.Resource) (all []place) {
+	if r.Kind == model.Group {
+		for _, c := range r.Children {
+			if m := &s.Resources[c]; m.IsActive() {
+				return places(s, m)
 			}
 		}
+		return nil
 	}
+	if len(r.Children) > 0 {
+		for _, c := range slices.Backward(r.Children) {
+			all = append(all, places(s, &s.Resources[c])...)
+		}
+		return all
+	}
+	for _, n := range r.Active {
+		all = append(all, place{s.Nodes[n].Name, r.Role == status.RolePromoted})
+	}
+	return all
 }
 
 // printList prints one entry on each line or, in XML, adds e with a child named inner for each entry.

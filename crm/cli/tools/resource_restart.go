@@ -60,7 +60,8 @@ func (a *resourceCall) restart(p *program) error {
 		return err
 	}
 	stop, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
-	if st, ok := p.src.WaitingPair(p.Ctx); ok { // in a split pair, a stop affects only this node, and a ban is refused
+	// While a two-node cluster waits for a lost peer, target-role stops the resource only on this node, and a ban is refused.
+	if st, ok := p.src.WaitingPair(p.Ctx); ok {
 		a.node = cmp.Or(a.node, st.Node)
 		if a.node != st.Node {
 			return exit.Errorf(exit.Quorum, "%s cannot be restarted on %s. %s", a.resource, a.node, st.Pair.Sentence)
@@ -132,8 +133,8 @@ func working(s *status.Status, id string) (n int) {
 	return n
 }
 
-// await waits until the cluster is idle, and fails if lagging then returns the ID of a resource.
-func (a *resourceCall) await(p *program, what string, lagging func(*status.Status) string) error {
+// await waits until the cluster is idle. It then calls unfinished, and fails if that returns the ID of a resource.
+func (a *resourceCall) await(p *program, what string, unfinished func(*status.Status) string) error {
 	if err := a.wait(p); err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func (a *resourceCall) await(p *program, what string, lagging func(*status.Statu
 	if err != nil {
 		return err
 	}
-	if id := lagging(status.Unpack(c.Root(), p.now)); id != "" {
+	if id := unfinished(status.Unpack(c.Root(), p.now)); id != "" {
 		return exit.Errorf(exit.Error, "%s did not %s; run crm explain %[1]s to see why", id, what)
 	}
 	return nil
@@ -150,9 +151,9 @@ func (a *resourceCall) await(p *program, what string, lagging func(*status.Statu
 // stopByTargetRole sets target-role=Stopped on a resource, and on each member that has its own target-role.
 func stopByTargetRole(p *program, id string) temporaryStop {
 	type savedRole struct {
-		owner string
-		at    change.Attr
-		had   []change.Found
+		owner    string
+		at       change.Attr
+		previous []change.Found
 	}
 	var changed []savedRole
 	return temporaryStop{
@@ -178,8 +179,8 @@ func stopByTargetRole(p *program, id string) temporaryStop {
 					continue
 				}
 				next, _, _ := change.Delete(owner, f.at)
-				if len(f.had) > 0 {
-					next, _, _ = change.Set(owner, f.at, f.had[0].Value)
+				if len(f.previous) > 0 {
+					next, _, _ = change.Set(owner, f.at, f.previous[0].Value)
 				}
 				root = change.With(root, owner, next)
 			}
@@ -188,16 +189,16 @@ func stopByTargetRole(p *program, id string) temporaryStop {
 	}
 }
 
-// stopByBan bans a clone from one node. The ban has its own ID, so a user's ban stays. If the tool is killed, --clear
-// removes it.
+// stopByBan stops a clone on one node with a ban. The ban has its own ID, so that reverting it does not remove a user's ban. If
+// the tool is killed before it reverts, crm_resource --clear removes the ban.
 func stopByBan(clone, node string) temporaryStop {
 	ban := cib.New("rsc_location", "id", change.SanitizeID(change.BanID(clone, node)+"-restart"), "rsc", clone, "node", node, "score", "-INFINITY")
-	with := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {
+	setBans := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {
 		return func(root *cib.Element) (*cib.Element, error) {
 			section := root.Path("configuration", "constraints")
 			others := slices.DeleteFunc(slices.Clone(section.Children()), func(e *cib.Element) bool { return e.ID() == ban.ID() })
 			return change.With(root, section, section.WithChildren(append(others, bans...)...)), nil
 		}
 	}
-	return temporaryStop{apply: with(ban), revert: with()}
+	return temporaryStop{apply: setBans(ban), revert: setBans()}
 }

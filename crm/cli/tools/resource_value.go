@@ -88,7 +88,7 @@ func (a *resourceCall) printAttribute(p *program, kind, name, value string, ok b
 	return nil
 }
 
-// tag is the kind of set that -m and -z choose.
+// tag returns the XML tag of the attribute set that --meta or --utilization selects.
 func (a *resourceCall) tag() string {
 	switch {
 	case a.meta:

@@ -35,7 +35,7 @@ func (a *resourceCall) why(p *program) error {
 
 func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, id string) {
 	active := false
-	for pl := range places(s, r) {
+	for _, pl := range places(s, r) {
 		active = active || a.node == "" || pl.node == a.node
 	}
 	verb, where := "is running", ""
@@ -47,9 +47,9 @@ func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, 
 	}
 	p.Printf("Resource %s %s%s\n", id, verb, where)
 	check := cib.New("check", "id", id)
-	for _, h := range a.blockers(s, r) {
-		check = check.With(h.attr, h.value)
-		p.Printf("%s %s\n", id, h.words)
+	for _, b := range a.blockers(s, r) {
+		check = check.With(b.attr, b.value)
+		p.Printf("%s %s\n", id, b.words)
 	}
 	running := strconv.FormatBool(active)
 	switch {
@@ -65,7 +65,7 @@ func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, 
 	}
 }
 
-// blocker is one such setting: attr and value for the XML output, and words for the text output.
+// blocker is a setting that keeps a resource from running. attr and value are for the XML output, and words for the text output.
 type blocker struct{ attr, value, words string }
 
 func (a *resourceCall) blockers(s *status.Status, r *status.Resource) (found []blocker) {

@@ -72,12 +72,12 @@ var StonithAdmin = cmdline.Tool{
 				}
 				*options = append(*options, name+"="+value)
 			}
-			var errs [4]error
-			a.timeout, errs[0] = parseDuration(*timeout)
-			a.tolerance, errs[1] = parseDuration(*tolerance)
-			a.delay, errs[2] = parseDuration(*delay)
-			a.params, errs[3] = parseAssignments(*options)
-			if err := cmp.Or(errs[:]...); err != nil {
+			var timeoutErr, toleranceErr, delayErr, paramsErr error
+			a.timeout, timeoutErr = parseDuration(*timeout)
+			a.tolerance, toleranceErr = parseDuration(*tolerance)
+			a.delay, delayErr = parseDuration(*delay)
+			a.params, paramsErr = parseAssignments(*options)
+			if err := cmp.Or(timeoutErr, toleranceErr, delayErr, paramsErr); err != nil {
 				return err
 			}
 			return a.run(p, p.Command, strings.TrimSpace(p.Value))
@@ -89,8 +89,9 @@ var StonithAdmin = cmdline.Tool{
 var fenceActions = map[string]string{"reboot": "reboot", "fence": "off", "unfence": "on"}
 
 func (a *stonithCall) run(p *program, command, param string) error {
-	if fenceActions[command] == "" { // the daemon bounds a fencing, and gives the reason
-		defer p.setTimeout(a.timeout)()
+	if fenceActions[command] == "" { // for a fencing, the daemon enforces the timeout, so that it can report the cause
+		cancel := p.setTimeout(a.timeout)
+		defer cancel()
 	}
 	if a.agent == "" && (command == "metadata" || command == "validate") {
 		return exit.Errorf(exit.Usage, "specify the fence agent with --agent")
@@ -131,7 +132,7 @@ func (a *stonithCall) run(p *program, command, param string) error {
 	return a.devices(p, client, command, param)
 }
 
-// devices lists registered devices, or those for a target, or one.
+// devices implements --list-registered (all devices), --list (those that can fence a node) and --query (one device).
 func (a *stonithCall) devices(p *program, client *api.Client, command, param string) error {
 	target := ""
 	if command == "list" {
@@ -153,7 +154,6 @@ func (a *stonithCall) devices(p *program, client *api.Client, command, param str
 	return a.printDevices(p, names)
 }
 
-// printDevices prints names and how many there are.
 func (a *stonithCall) printDevices(p *program, list []string) error {
 	for _, n := range list {
 		p.printValue("item", n)
@@ -242,15 +242,15 @@ func (a *stonithCall) validate(p *program) error {
 	if err != nil {
 		return err
 	}
-	_, bad := m.Resolve(a.params)
+	_, invalid := m.Resolve(a.params)
 	if p.XML != nil {
-		p.XML.Add(cib.New("validate", "agent", a.agent, "class", "stonith", "valid", fmt.Sprint(bad == nil)))
+		p.XML.Add(cib.New("validate", "agent", a.agent, "class", "stonith", "valid", fmt.Sprint(invalid == nil)))
 	}
 	if !a.quiet {
-		p.Printf("Validation of %s %s\n", a.agent, map[bool]string{true: "succeeded", false: "failed"}[bad == nil])
+		p.Printf("Validation of %s %s\n", a.agent, map[bool]string{true: "succeeded", false: "failed"}[invalid == nil])
 	}
-	if bad != nil {
-		return exit.With(exit.Error, bad)
+	if invalid != nil {
+		return exit.With(exit.Error, invalid)
 	}
 	return nil
 }

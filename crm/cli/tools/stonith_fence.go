@@ -34,8 +34,8 @@ func (a *stonithCall) fence(p *program, client *api.Client, action, target strin
 	return source.WithExitCode(err)
 }
 
-// correction collects the parameters that override a fence device's configuration for this one fencing, or returns nil.
-// A pair that has lost a node cannot change its configuration, so this is how to fix a wrong password then.
+// correction collects the parameters that override a fence device's configuration for this one fencing, or returns nil. A
+// two-node cluster that waits for a lost peer cannot change its configuration, so this is the way to get past a wrong password.
 func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 	if len(a.params) == 0 && a.secret == "" {
 		if a.device != "" {
@@ -43,7 +43,7 @@ func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 		}
 		return nil, nil
 	}
-	if a.secret == "" && a.device == "" && !p.src.PairWaits(p.Ctx) { // scripts may pass them, as Pacemaker ignores them
+	if a.secret == "" && a.device == "" && !p.src.PairWaits(p.Ctx) { // not an error: Pacemaker ignores these options here
 		p.Ignore("--option and --env-option, because they correct a device only while a pair waits for its peer")
 		return nil, nil
 	}
@@ -88,8 +88,8 @@ func (a *stonithCall) confirm(p *program, client *api.Client, target string) err
 	return nil
 }
 
-// whereToConfirm adds the node to use instead to refusal. A non-voting node cannot forward a confirmation while its
-// pair is split.
+// whereToConfirm adds to the error refusal on which node to run the command instead. While the two voting nodes of a two-node
+// cluster are disconnected, a third node without a vote cannot forward the confirmation.
 func whereToConfirm(p *program, client *api.Client, target string, refusal error) error {
 	st, err := client.Status(p.Ctx)
 	others := quorum.Voters(st.Voters()).Without(target)

@@ -21,7 +21,7 @@ import (
 type ticketCall struct {
 	ticket, fallback   string
 	hasFallback, force bool
-	names, values      repeated // of the attributes to set
+	names, values      repeated // the attributes to set: names[i] gets values[i]
 }
 
 // CrmTicket is the program crm_ticket. A ticket allows one of several sites to run the resources that depend on it.
@@ -101,7 +101,7 @@ func (a *ticketCall) run(p *program, command, param string) error {
 		return a.get(p, param)
 	case "delete-attr":
 		if param == "granted" && !a.force {
-			return a.refuse("revoke")
+			return a.forceRequired("revoke")
 		}
 		return a.edit(p, func(t *cib.Element) *cib.Element { return t.Without(param) })
 	case "cleanup":
@@ -110,8 +110,8 @@ func (a *ticketCall) run(p *program, command, param string) error {
 	return a.set(p)
 }
 
-// refuse returns the error for a grant or revoke without --force, which explains the risk.
-func (a *ticketCall) refuse(command string) error {
+// forceRequired returns the error for a grant or revoke without --force, which explains the risk.
+func (a *ticketCall) forceRequired(command string) error {
 	if command == "grant" {
 		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat the command with --force", a.ticket)
 	}
@@ -255,7 +255,7 @@ func (a *ticketCall) set(p *program) error {
 		case !cib.IsName(name):
 			return exit.Errorf(exit.Usage, "%q is not a valid attribute name; use letters, digits and hyphens", name)
 		case name == "granted" && !a.force:
-			return a.refuse(map[bool]string{true: "grant", false: "revoke"}[cib.True(a.values[i])])
+			return a.forceRequired(map[bool]string{true: "grant", false: "revoke"}[cib.True(a.values[i])])
 		}
 	}
 	return a.edit(p, func(t *cib.Element) *cib.Element {
@@ -269,7 +269,7 @@ func (a *ticketCall) set(p *program) error {
 	})
 }
 
-// edit changes the ticket's entry. A missing one is made if the change puts something into it.
+// edit applies f to the ticket's <ticket_state>. A missing element is created only if f adds something to it.
 func (a *ticketCall) edit(p *program, f func(t *cib.Element) *cib.Element) error {
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_ticket"}, func(root *cib.Element) (*cib.Element, error) {
 		if t := stateOf(root, a.ticket); t != nil {
@@ -293,7 +293,7 @@ func (a *ticketCall) cleanup(p *program) error {
 			return err
 		}
 		if t := stateOf(c.Root(), a.ticket); t != nil && cib.True(t.Get("granted")) {
-			return a.refuse("revoke")
+			return a.forceRequired("revoke")
 		}
 	}
 	_, _, err := p.src.Write(p.Ctx, source.Change{Client: "crm_ticket", Ops: []cib.Op{{Kind: cib.OpDelete, Section: "status", Data: cib.New("ticket_state", "id", a.ticket)}}})

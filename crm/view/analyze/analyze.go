@@ -2,7 +2,7 @@
 // runs the scheduler on the cluster that would be left, and reports what stops, moves, or has no spare node.
 //
 // It is pure. A [Study] may be shared by many goroutines, each with its own [Planner]. To save time, a Planner schedules only
-// the independent parts of the cluster that a scenario affects; DESIGN.md defines the terms and the method.
+// the independent parts of the cluster that a scenario affects. A part is a set of resources that constraints tie together.
 package analyze
 
 import (
@@ -38,7 +38,7 @@ type Options struct {
 	KeepQuorum bool
 	// Targets has, for each fence device that can fence only one node, that node.
 	Targets map[string]string
-	// Means describes how the nodes can fence each other, if they are a pair.
+	// Means describes how the nodes can fence each other, if they are a pair (a cluster with two voting nodes).
 	Means pair.Means
 	// Devices, Voters and Auxiliaries are those of [forecast.Facts].
 	Devices     forecast.Devices
@@ -59,11 +59,11 @@ type Study struct {
 	waits   []Wait
 	rideOut *RideOut
 	leftOut []string       // failures that are not analyzed, as phrases for the report
-	pair    *pair.Settings // nil unless two members are a pair
+	pair    *pair.Settings // nil unless the cluster has two voting nodes
 	devices []string       // the fence devices
 
 	cluster       *forecast.Cluster
-	blockers      map[string]forecast.Cause // by node, why its loss could not be proven
+	blockers      map[string]forecast.Cause // by node, why the survivors could not prove that the node is off after its loss
 	ignoresQuorum bool
 }
 
@@ -95,14 +95,14 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	if o.Depth < 1 || o.Depth > 2 {
 		return nil, fmt.Errorf("invalid depth %d: expected 1 or 2 (the number of nodes that fail at the same time)", o.Depth)
 	}
-	waiting := readWaits(root, now)
+	waits := readWaits(root, now)
 	rounds := simulate.Settle(root, now, settleRounds)
 	last := rounds[len(rounds)-1]
 	root, plan := last.CIB, last.Plan
-	if !last.Idle() {
+	if !last.Idle() { // the cluster did not settle, so plan once more from its last state
 		plan = scheduler.Schedule(root, now, scheduler.Options{PlanOnly: true})
 	}
-	s := &Study{root: root, now: now, options: o, current: layoutOf(plan), indexOf: map[string]int{}, waits: waiting}
+	s := &Study{root: root, now: now, options: o, current: layoutOf(plan), indexOf: map[string]int{}, waits: waits}
 	for i, name := range s.current.names {
 		s.indexOf[name] = i
 	}
@@ -137,7 +137,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	}
 	if s.cluster.Pair() != nil && !o.KeepQuorum {
 		s.pair = new(pair.Configure(root, now))
-		if s.pair.Takeover != pair.Everything || s.pair.Deadline > 0 { // the stop timeouts do not count
+		if s.pair.Takeover != pair.Everything || s.pair.Deadline > 0 { // the takeover then does not wait for the recorded stop times
 			s.waits = nil
 		}
 	}
@@ -147,7 +147,8 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	return s, nil
 }
 
-// divide sets s.parts, but only if planning part by part reproduces the current placement.
+// divide splits the cluster into parts and sets s.parts. As a self-check it plans a scenario without any failure: if that moves a
+// resource, the parts are not really independent, and s.parts stays nil.
 func (s *Study) divide(plan *scheduler.Result) {
 	if s.parts = divide(s.root, plan, s.current, s.now); s.parts == nil {
 		return
@@ -183,8 +184,8 @@ func (s Scenario) String() string {
 	return strings.Join(parts, ", then ")
 }
 
-// Scenarios lists all scenarios to run, in the order of the report. Losses of two nodes are included at depth 1 too,
-// because what they stop is what the loss of one node leaves unprotected.
+// Scenarios lists all scenarios to run, in the order of the report. Losses of two nodes are included even at depth 1: a resource
+// counts as unprotected after the loss of one node if it stops when a second node is lost.
 func (s *Study) Scenarios() []Scenario {
 	var out []Scenario
 	for _, n := range s.nodes {
@@ -237,7 +238,8 @@ func (p places) same(o places) bool {
 	return slices.Equal(p.nodes, o.nodes) && slices.Equal(p.promoted, o.promoted)
 }
 
-// Run predicts the outcome of one of the [Study.Scenarios]. For a failed resource, it also checks for a further spare node.
+// Run predicts the outcome of one of the [Study.Scenarios]. After a resource failure, it also simulates the loss of the node to
+// which the resource has moved. If the resource then runs nowhere, it is reported as unprotected.
 func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	o := Outcome{Scenario: sc, Quorum: p.quorum(sc)}
 	results, assignments, err := p.plan(sc)
@@ -248,12 +250,12 @@ func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	if sc.Failed == "" {
 		return o, nil
 	}
-	left := p.locate(results, assignments, sc.Failed).nodes
-	next := Scenario{Failed: sc.Failed, On: sc.On, Lost: left}
-	if len(left) != 1 || !p.quorum(next) || slices.Contains(p.unused, left[0]) {
+	newNodes := p.locate(results, assignments, sc.Failed).nodes
+	secondLoss := Scenario{Failed: sc.Failed, On: sc.On, Lost: newNodes}
+	if len(newNodes) != 1 || !p.quorum(secondLoss) || slices.Contains(p.unused, newNodes[0]) {
 		return o, nil
 	}
-	if results, assignments, err = p.plan(next); err != nil {
+	if results, assignments, err = p.plan(secondLoss); err != nil {
 		return Outcome{}, err
 	}
 	if len(p.locate(results, assignments, sc.Failed).nodes) == 0 {
@@ -275,7 +277,7 @@ func (p *Planner) locate(results []partResult, assignments []assignment, name st
 // resource, or, if the whole cluster had to be scheduled, the assignments of all resources.
 func (p *Planner) plan(sc Scenario) ([]partResult, []assignment, error) {
 	if p.parts != nil && !p.lacksProof(sc) {
-		if results, err := p.planParts(sc); !errors.Is(err, errTied) {
+		if results, err := p.planParts(sc); !errors.Is(err, errNotIndependent) {
 			return results, nil, err
 		}
 	}
@@ -354,13 +356,13 @@ const latestCall = 1 << 30
 
 // fillOutcome records in o how the results of [Planner.plan] differ from the current placement.
 func (p *Planner) fillOutcome(results []partResult, assignments []assignment, o *Outcome) {
-	if len(o.Lost) > p.options.Depth { // only what stops is reported
+	if len(o.Lost) > p.options.Depth { // beyond the requested depth only stops matter, so skip the parts in which all runs
 		results = slices.DeleteFunc(slices.Clone(results), func(f partResult) bool {
-			return !slices.ContainsFunc(f.placements, func(s slotPlaces) bool { return len(s.nodes) == 0 })
+			return !slices.ContainsFunc(f.placements, func(s slotPlacement) bool { return len(s.nodes) == 0 })
 		})
 	}
-	one := len(results) == 1
-	if one && p.cached.matches(results[0]) {
+	singlePart := len(results) == 1
+	if singlePart && p.cached.matches(results[0]) {
 		o.Stops, o.Demotes, o.Moves, o.Promotes = p.cached.Stops, p.cached.Demotes, p.cached.Moves, p.cached.Promotes
 		return
 	}
@@ -368,7 +370,7 @@ func (p *Planner) fillOutcome(results []partResult, assignments []assignment, o 
 		assignments = p.assignments(results)
 	}
 	p.compare(assignments, o)
-	if one {
+	if singlePart {
 		p.cached = cachedOutcome{results[0], *o}
 	}
 }
@@ -380,29 +382,29 @@ type cachedOutcome struct {
 	Outcome
 }
 
-// matches reports whether f ends in the cached placement, with all its resources on the same nodes.
+// matches reports whether the cached outcome is valid for f: both have the same placement, and the part moves as a whole.
 func (t *cachedOutcome) matches(f partResult) bool {
 	return t.part == f.part && t.vertex == f.vertex && slices.Equal(t.nodes, f.nodes) &&
-		!slices.ContainsFunc(f.placements, func(s slotPlaces) bool { return !slices.Equal(s.nodes, f.placements[0].nodes) })
+		!slices.ContainsFunc(f.placements, func(s slotPlacement) bool { return !slices.Equal(s.nodes, f.placements[0].nodes) })
 }
 
 // compare adds to o the stops, demotions, moves and promotions that lead from the current placement to after.
 func (s *Study) compare(after []assignment, o *Outcome) {
-	for _, now := range after {
-		name := s.current.names[now.name]
+	for _, next := range after {
+		name := s.current.names[next.name]
 		was := s.current.at[name]
 		switch {
-		case len(now.nodes) == 0:
+		case len(next.nodes) == 0:
 			o.Stops = append(o.Stops, name)
 			continue
-		case len(was.promoted) > 0 && len(now.promoted) == 0:
+		case len(was.promoted) > 0 && len(next.promoted) == 0:
 			o.Demotes = append(o.Demotes, name)
 		}
-		if to := without(now.nodes, was.nodes); len(to) > 0 {
-			o.Moves = append(o.Moves, Move{Resource: name, From: without(was.nodes, now.nodes), To: to})
+		if to := without(next.nodes, was.nodes); len(to) > 0 {
+			o.Moves = append(o.Moves, Move{Resource: name, From: without(was.nodes, next.nodes), To: to})
 		}
-		if to := without(now.promoted, was.promoted); len(to) > 0 {
-			o.Promotes = append(o.Promotes, Move{Resource: name, From: without(was.promoted, now.promoted), To: to})
+		if to := without(next.promoted, was.promoted); len(to) > 0 {
+			o.Promotes = append(o.Promotes, Move{Resource: name, From: without(was.promoted, next.promoted), To: to})
 		}
 	}
 }
@@ -420,7 +422,7 @@ type layout struct {
 // places lists the nodes on which one resource runs, and those on which it is promoted.
 type places struct {
 	nodes, promoted []string          // in order of name
-	as              map[string]string // by node, the resource's name in that node's history
+	as              map[string]string // by node, the resource's ID in that node's operation history, such as web:1
 }
 
 // layoutOf extracts the placement from a scheduler run.
@@ -451,8 +453,8 @@ func layoutOf(r *scheduler.Result) layout {
 	return p
 }
 
-// put records that the resource called name runs on node n. role is the resource whose role counts: rsc itself, or the
-// primitive inside a bundle's container.
+// put records that the resource called name runs on node n. It counts as promoted if the resource role is promoted. That is rsc
+// itself or, for a bundle, the primitive inside the container.
 func (p *layout) put(r *scheduler.Result, name string, rsc *status.Resource, n status.NodeID, role status.ResID) {
 	if n == status.NoNode {
 		return
@@ -470,7 +472,8 @@ func (p *layout) put(r *scheduler.Result, name string, rsc *status.Resource, n s
 	p.at[name] = x
 }
 
-// runs reports whether a resource and all its children get a node. It is true for NoRes, which is an empty container.
+// runs reports whether a resource and all its children get a node. It is true for NoRes, the member of a bundle without a
+// primitive.
 func runs(s *status.Status, goes []status.NodeID, id status.ResID) bool {
 	if id == status.NoRes {
 		return true

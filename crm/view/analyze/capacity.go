@@ -9,17 +9,18 @@ import (
 	"systole/crm/status"
 )
 
-// This file repeats the scheduler's choice between nodes by load and utilization, so that a cached [decisionTree] can
-// be walked without the scheduler. It must choose exactly as crm/scheduler/placement does.
+// This file repeats the scheduler's choice between nodes by load and utilization, so that a cached [decisionTree] can be walked
+// without the scheduler. It must choose exactly as crm/scheduler/placement does. Nodes appear as slots: anonymous node numbers,
+// which let similar sets of resources (parts) share one tree.
 
 // capacities holds the utilization capacity of all nodes, and the placement strategy.
 type capacities struct {
 	nodes []status.Node
 	// measures numbers the utilization attributes, such as cpu, from 1. Measure 0 counts primitives.
-	measures                   map[string]int
-	width                      int // how many measures there are
-	capacity                   load
-	packing, balanced, minimal bool // packing is any placement-strategy except default
+	measures                           map[string]int
+	width                              int // how many measures there are
+	capacity                           load
+	usesUtilization, balanced, minimal bool // the first is true for any placement-strategy except default
 }
 
 // load is a matrix of nodes (or slots) by measures: measure m of node n is at n*width+m.
@@ -27,19 +28,19 @@ type load []int
 
 func newCapacities(s *status.Status) *capacities {
 	strategy := cmp.Or(s.Options.Placement, "default")
-	r := &capacities{nodes: s.Nodes, measures: map[string]int{}, packing: strategy != "default", balanced: strategy == "balanced", minimal: strategy == "minimal"}
-	learn := func(utilization map[string]int) {
+	r := &capacities{nodes: s.Nodes, measures: map[string]int{}, usesUtilization: strategy != "default", balanced: strategy == "balanced", minimal: strategy == "minimal"}
+	addMeasures := func(utilization map[string]int) {
 		for name := range utilization {
-			if r.packing && r.measures[name] == 0 {
+			if r.usesUtilization && r.measures[name] == 0 {
 				r.measures[name] = len(r.measures) + 1
 			}
 		}
 	}
 	for n := range s.Nodes {
-		learn(s.Nodes[n].Utilization)
+		addMeasures(s.Nodes[n].Utilization)
 	}
 	for i := range s.Resources {
-		learn(s.Resources[i].Utilization)
+		addMeasures(s.Resources[i].Utilization)
 	}
 	r.width = len(r.measures) + 1
 	r.capacity = r.empty()
@@ -56,7 +57,7 @@ type amount struct{ measure, value int }
 
 func (r *capacities) amounts(utilization map[string]int) (out []amount) {
 	for name, v := range utilization {
-		if r.packing {
+		if r.usesUtilization {
 			out = append(out, amount{r.measures[name], v})
 		}
 	}
@@ -71,7 +72,7 @@ func (r *capacities) add(l load, at int, utilization map[string]int, times int) 
 	}
 }
 
-// usesMore reports whether a difference of two loads takes more capacity on any node.
+// usesMore reports whether shift, the difference of two loads, increases the utilization of any node.
 func (r *capacities) usesMore(shift load) bool {
 	for at := 0; at < len(shift); at += r.width {
 		if slices.ContainsFunc(shift[at+1:at+r.width], func(more int) bool { return more > 0 }) {
@@ -84,10 +85,10 @@ func (r *capacities) usesMore(shift load) bool {
 // choice is a [placement.Choice] between slots.
 type choice struct {
 	scores          []int32  // by slot
-	current         int      // the slot in which the resource runs now
+	current         int      // the slot of the node on which the resource runs now
 	stays           bool     // the current slot wins a tie of scores
-	favourite       int      // the slot that wins whenever it has room; nowhere if there is a tie
-	alone, together []amount // the utilization of the resource, and that with everything colocated
+	preferred       int      // the slot with the best score, which wins if it has room; nowhere if several tie
+	alone, together []amount // the utilization of the resource alone, and together with its colocated resources
 }
 
 const (
@@ -97,7 +98,7 @@ const (
 
 // choice converts a choice between nodes into one between slots.
 func (r *capacities) choice(c placement.Choice, s *slotMap) *choice {
-	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, favourite: nowhere,
+	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, preferred: nowhere,
 		alone: r.amounts(c.Alone), together: r.amounts(c.Together)}
 	var best []int
 	most := int32(noCandidate)
@@ -111,9 +112,9 @@ func (r *capacities) choice(c placement.Choice, s *slotMap) *choice {
 	}
 	switch {
 	case len(best) == 1:
-		out.favourite = best[0]
+		out.preferred = best[0]
 	case c.Stays && slices.Contains(best, out.current):
-		out.favourite = out.current
+		out.preferred = out.current
 	}
 	return out
 }
@@ -148,27 +149,27 @@ func (v *loadView) fits(slot int, need []amount) bool {
 type dependence uint8
 
 const (
-	onNothing dependence = iota
-	onRoom               // only one that leaves less capacity
-	onLoad               // any change
+	dependsOnNothing  dependence = iota
+	dependsOnCapacity            // only a change that leaves a node less free capacity
+	dependsOnLoad                // any change, even of the number of resources on a node
 )
 
-// decide returns the best slot with room for a primitive and everything colocated with it, or else for the primitive alone.
+// decide returns the best slot with room for a primitive and its colocated resources, or else for the primitive alone.
 func (v *loadView) decide(c *choice) (int, dependence) {
-	if c.favourite != nowhere && v.fits(c.favourite, c.together) {
-		return c.favourite, onRoom
+	if c.preferred != nowhere && v.fits(c.preferred, c.together) {
+		return c.preferred, dependsOnCapacity
 	}
 	if slot := v.best(c, c.together, v.balanced); slot != nowhere {
-		return slot, onLoad
+		return slot, dependsOnLoad
 	}
-	return v.best(c, c.alone, true), onLoad
+	return v.best(c, c.alone, true), dependsOnLoad
 }
 
 // best returns the best slot that fits need. It goes in node order, because "more free capacity" is not transitive.
-func (v *loadView) best(c *choice, need []amount, freest bool) int {
+func (v *loadView) best(c *choice, need []amount, byFreeCapacity bool) int {
 	best := nowhere
 	for _, slot := range v.slots {
-		if c.scores[slot] != noCandidate && v.fits(slot, need) && (best == nowhere || v.better(c, slot, best, freest)) {
+		if c.scores[slot] != noCandidate && v.fits(slot, need) && (best == nowhere || v.better(c, slot, best, byFreeCapacity)) {
 			best = slot
 		}
 	}
@@ -176,25 +177,25 @@ func (v *loadView) best(c *choice, need []amount, freest bool) int {
 }
 
 // better reports whether slot a beats b: by score, free capacity (if freest), resource count, current node, and name.
-func (v *loadView) better(c *choice, a, b int, freest bool) bool {
+func (v *loadView) better(c *choice, a, b int, byFreeCapacity bool) bool {
 	if c.scores[a] != c.scores[b] {
 		return c.scores[a] > c.scores[b]
 	}
-	home := a == c.current || b == c.current
-	if home && c.stays {
+	oneIsCurrent := a == c.current || b == c.current
+	if oneIsCurrent && c.stays {
 		return a == c.current
 	}
-	lead := 0
-	for m := 1; freest && m < v.width; m++ {
-		lead += cmp.Compare(v.free(a, m), v.free(b, m))
+	advantage := 0
+	for m := 1; byFreeCapacity && m < v.width; m++ {
+		advantage += cmp.Compare(v.free(a, m), v.free(b, m))
 	}
-	if lead == 0 && !v.minimal {
-		lead = v.used(b, 0) - v.used(a, 0)
+	if advantage == 0 && !v.minimal {
+		advantage = v.used(b, 0) - v.used(a, 0)
 	}
 	switch {
-	case lead != 0:
-		return lead > 0
-	case home && !v.minimal:
+	case advantage != 0:
+		return advantage > 0
+	case oneIsCurrent && !v.minimal:
 		return a == c.current
 	}
 	return v.capacities.nodes[v.slotMap.nodes[a]].Name < v.capacities.nodes[v.slotMap.nodes[b]].Name

@@ -10,8 +10,9 @@ import (
 	"systole/crm/status"
 )
 
-// This file abridges long groups to save scheduler time. A group's members run together, and one that stops takes the
-// later ones along. So if m5 of m1…m9 fails, only m1 (for m1 to m4), m5 and m9 (for m6 to m9) are scheduled.
+// This file shortens long groups to save scheduler time. A group's members run on one node, and when one stops, all later ones
+// stop too. So if m5 of m1…m9 fails, it is enough to schedule m1 (which stands for m1 to m4), m5, and m9 (for m6 to m9). The
+// receivers here are parts: independent sets of resources, which are scheduled separately.
 
 // longGroup describes a group that can be abridged.
 type longGroup struct {
@@ -62,36 +63,37 @@ func refersOnlyTo(c *cib.Element, id string) bool {
 	return !slices.ContainsFunc(c.Children(), func(e *cib.Element) bool { return !refersOnlyTo(e, id) })
 }
 
-// typical returns, for each member, the first member with the same signature. The first and last match only themselves.
+// typical returns, for each member, the index of the first member with the same configuration and history, whose failure thus has
+// the same effect. The first and the last member match only themselves.
 func (x *part) typical() []int {
-	all, at := make([]signature, 0, len(x.names)), map[string]int{}
+	signatures, indexByID := make([]signature, 0, len(x.names)), map[string]int{}
 	for _, m := range x.resources[0].Children() {
 		if cib.IsResource(m.Name()) {
-			at[m.ID()] = len(all)
-			d := signature{names: map[string]int{m.ID(): 0}}
-			d.element(m)
-			all = append(all, d)
+			indexByID[m.ID()] = len(signatures)
+			sig := signature{names: map[string]int{m.ID(): 0}}
+			sig.element(m)
+			signatures = append(signatures, sig)
 		}
 	}
 	for n, histories := range x.histories {
 		for _, h := range histories {
-			d := &all[at[h.ID()]]
-			d.buf = strconv.AppendInt(d.buf, int64(n), 10)
-			d.history(h)
+			sig := &signatures[indexByID[h.ID()]]
+			sig.buf = strconv.AppendInt(sig.buf, int64(n), 10)
+			sig.history(h)
 		}
 	}
-	seen, out := interner{}, make([]int, len(all))
-	for i, d := range all {
+	seen, out := interner{}, make([]int, len(signatures))
+	for i, sig := range signatures {
 		out[i] = i
-		if i > 0 && i < len(all)-1 {
-			out[i] = seen.of(string(d.buf), i)
+		if i > 0 && i < len(signatures)-1 {
+			out[i] = seen.of(string(sig.buf), i)
 		}
 	}
 	return out
 }
 
-// abridged returns a copy of a long group with only its first, failed (-1 for none) and last members. The last gets the
-// stickiness of all that are left out. Any other part is returned as it is.
+// abridged returns a copy of a long group with only its first, failed (-1 for none) and last members. The last member gets the
+// stickiness of the omitted ones too, so that the group's total stays the same. Any other part is returned unchanged.
 func (x *part) abridged(failed int) *part {
 	if x.long == nil {
 		return x
@@ -101,17 +103,17 @@ func (x *part) abridged(failed int) *part {
 	keep := slices.Compact([]int{0, max(failed, 0), last})
 	kept := map[string]bool{}
 	var children []*cib.Element
-	i := 0
+	member := -1
 	for _, c := range x.resources[0].Children() {
 		if cib.IsResource(c.Name()) {
-			i++
-			if !slices.Contains(keep, i-1) {
+			member++
+			if !slices.Contains(keep, member) {
 				continue
 			}
-			if i-1 == last {
+			if member == last {
 				c = withStickiness(c, x.long.stickiness*int64(len(x.names)-len(keep)+1))
 			}
-			abridged.names, kept[c.ID()] = append(abridged.names, x.names[i-1]), true
+			abridged.names, kept[c.ID()] = append(abridged.names, x.names[member]), true
 		}
 		children = append(children, c)
 	}

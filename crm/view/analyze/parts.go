@@ -13,7 +13,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file divides the CIB into independent parts, and builds a small CIB for each of them for the scheduler.
+// This file divides the CIB (the cluster's configuration and status, in XML) into parts: sets of resources with no constraint
+// between them. It builds a small CIB for each part, because scheduling that is much faster than scheduling the whole cluster.
 
 // partition is a cluster's resources, divided into parts that affect each other only by the load that they put on nodes.
 type partition struct {
@@ -22,37 +23,38 @@ type partition struct {
 	*capacities
 	// base is the part that makes nodes usable (remote connections, unfencing), or nil. It is in the CIB of every part.
 	base    *part
-	inBase  map[string]bool // by id of a resource
+	inBase  map[string]bool // by resource ID, whether the resource belongs to base
 	devices map[string]bool // the IDs of the fence devices
 	// frame is the CIB without resources and node states; states are the node_state elements without their resources.
 	frame  *cib.Element
 	states []*cib.Element
-	// constraints are the original ones; origin maps a part's share of a constraint to its index among them.
+	// constraints are the CIB's constraints. Each part gets a trimmed copy; origin maps a copy to the index of its original.
 	constraints []*cib.Element
 	origin      map[*cib.Element]int
-	// entries has the node of each element in states; known has the nodes by name.
+	// entries[i] is the node that states[i] describes. known maps node names to nodes.
 	entries []status.NodeID
 	known   map[string]status.NodeID
-	// asksNodes is true if a rule outside the parts, such as in rsc_defaults, can distinguish between nodes.
-	asksNodes bool
+	// distinguishesNodes is true if a rule outside the parts, such as in rsc_defaults, can distinguish between nodes.
+	distinguishesNodes bool
 }
 
 // part is a set of resources that are tied to each other, with their elements of the CIB.
 type part struct {
 	names                        []int          // its running resources, as indexes in layout.names
 	tops                         []status.ResID // its top-level resources
-	ids                          []string       // of the tops
-	notes                        []byte         // what its signature needs of the names: pattern matches, and orphans
-	kind                         int            // equal for parts with the same signature
+	ids                          []string       // the IDs of tops
+	notes                        []byte         // extra input for the signature: the matches of rsc-pattern, and the IDs of orphans
+	kind                         int            // equal for parts whose configuration differs only in names; see signature.go
 	nodeClasses                  []int          // by node; equal for nodes that are interchangeable for the part
-	alike                        int            // the first part with the same kind and nodeClasses
+	twin                         int            // the index of the first part with the same kind and nodeClasses
 	long                         *longGroup     // nil unless the part is a long group
 	resources, constraints, tags []*cib.Element
-	referenced                   []*cib.Element   // what they refer to by id-ref
-	attributes, histories        [][]*cib.Element // by index in partition.states
+	referenced                   []*cib.Element   // the elements to which those three refer by id-ref
+	attributes, histories        [][]*cib.Element // node attributes and operation histories, by index in partition.states
 }
 
-// divisible reports whether a cluster can be divided: it is idle, no node is to be fenced or locked, and utilization is sane.
+// divisible reports whether a cluster can be divided. It cannot if a resource is about to start or move, a node is to be fenced
+// or is under shutdown-lock, or a resource's utilization is negative or uses an attribute that its node lacks.
 func divisible(plan *scheduler.Result, caps *capacities) bool {
 	s := plan.Status
 	for _, n := range s.Nodes {
@@ -66,7 +68,7 @@ func divisible(plan *scheduler.Result, caps *capacities) bool {
 		}
 		for name, v := range s.Resources[i].Utilization {
 			lacks := func(n status.NodeID) bool { return s.Nodes[n].Utilization[name] == 0 }
-			if caps.packing && (v < 0 || v > 0 && slices.ContainsFunc(s.Resources[i].Active, lacks)) {
+			if caps.usesUtilization && (v < 0 || v > 0 && slices.ContainsFunc(s.Resources[i].Active, lacks)) {
 				return false
 			}
 		}
@@ -75,7 +77,7 @@ func divisible(plan *scheduler.Result, caps *capacities) bool {
 }
 
 // divide splits a cluster into parts. It returns nil if that is impossible, or would save no time.
-func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *partition {
+func divide(root *cib.Element, plan *scheduler.Result, current layout, now time.Time) *partition {
 	s := plan.Status
 	p := &partition{capacities: newCapacities(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}, devices: map[string]bool{}}
 	d := &divider{s: s, sets: rules.NewSets(root.Child("configuration")), roots: map[string][]int{}, parent: make([]int, len(s.Listing))}
@@ -84,7 +86,7 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 	}
 	top := d.index()
 	d.tie(root.Child("configuration"))
-	if d.unclear || !divisible(plan, p.capacities) {
+	if d.indivisible || !divisible(plan, p.capacities) {
 		return nil
 	}
 	for n := range s.Nodes {
@@ -95,7 +97,7 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 			p.devices[r.BaseID] = true
 		}
 	}
-	partOf := make([]int, len(s.Listing)) // the part of each
+	partOf := make([]int, len(s.Listing)) // by top-level resource, the index of its part
 	for i := range partOf {
 		if d.leader(i) == i {
 			partOf[i] = len(p.all)
@@ -116,17 +118,17 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 			p.inBase[s.Resources[i].ID] = partOf[top[i]] == partOf[d.base[0]]
 		}
 	}
-	for i, name := range present.names {
+	for i, name := range current.names {
 		x := partOf[d.roots[name][0]]
 		p.partOf, p.all[x].names = append(p.partOf, x), append(p.all[x].names, i)
 	}
-	if p.lopsided() || !p.distribute(root, d, partOf, now) {
+	if p.dominatedByOnePart() || !p.distribute(root, d, partOf, now) {
 		return nil
 	}
 	for i := range p.all {
 		x := &p.all[i]
 		x.referenced = d.appendReferenced(nil, slices.Concat(x.resources, x.constraints)...)
-		if !p.packing && x != p.base {
+		if !p.usesUtilization && x != p.base {
 			x.long = x.findLongGroup(s)
 		}
 	}
@@ -134,9 +136,9 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 	return p
 }
 
-// lopsided reports whether one large part is most of the cluster. Dividing does not pay then, because a part is
+// dominatedByOnePart reports whether one large part is most of the cluster. Dividing does not pay then, because a part is
 // scheduled about three times for each scenario, and the whole cluster only once.
-func (p *partition) lopsided() bool {
+func (p *partition) dominatedByOnePart() bool {
 	const large = 20 // top-level resources
 	return slices.ContainsFunc(p.all, func(x part) bool { return len(x.tops) > large && 4*len(x.names) > 3*len(p.partOf) })
 }
@@ -156,11 +158,11 @@ func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now 
 	p.constraints, p.origin = children(configuration.Child("constraints")), map[*cib.Element]int{}
 	for origin, c := range p.constraints {
 		matched := d.matched(c)
-		byName := len(matched) > 0 && strings.Contains(fmt.Sprint(c, d.appendReferenced(nil, c)), "%")
+		byName := len(matched) > 0 && strings.Contains(fmt.Sprint(c, d.appendReferenced(nil, c)), "%") // a rule uses the matched name, as in %1
 		for _, r := range matched {
 			x := &p.all[partOf[r]]
 			i := slices.Index(x.tops, d.s.Listing[r])
-			x.notes = fmt.Appendln(x.notes, len(x.constraints), i)
+			x.notes = fmt.Appendln(x.notes, len(x.constraints), i) // which constraint matches which resource
 			if byName {
 				x.notes = fmt.Appendln(x.notes, x.ids[i])
 			}
@@ -184,20 +186,20 @@ func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now 
 			return false
 		}
 	}
-	whole := []*cib.Element{cib.New("resources").WithChildren(templates...), cib.New("constraints"), cib.New("tags")}
+	shared := []*cib.Element{cib.New("resources").WithChildren(templates...), cib.New("constraints"), cib.New("tags")}
 	for _, e := range configuration.Children() {
 		switch e.Name() {
 		case "resources", "constraints", "tags", "alerts", "acls":
 		default:
-			whole = append(whole, e)
+			shared = append(shared, e)
 		}
 	}
-	whole[0] = whole[0].Append(referenceHolder(d.appendReferenced(nil, whole...))...)
-	for _, e := range whole {
-		p.asksNodes = p.asksNodes || hasRule(e)
+	shared[0] = shared[0].Append(referenceHolder(d.appendReferenced(nil, shared...))...)
+	for _, e := range shared {
+		p.distinguishesNodes = p.distinguishesNodes || hasRule(e)
 	}
-	p.frame = root.WithChildren(cib.New("configuration").WithChildren(whole...), cib.New("status").WithChildren(states...))
-	if d.s.HaveFencing { // the devices are in other parts
+	p.frame = root.WithChildren(cib.New("configuration").WithChildren(shared...), cib.New("status").WithChildren(states...))
+	if d.s.HaveFencing { // a part's CIB lacks the fence devices, so fake a watchdog to keep fencing possible
 		frame, _, err := simulate.Inject(p.frame, []simulate.Change{{Kind: simulate.Watchdog, Value: "true"}}, now)
 		if err != nil {
 			return false
@@ -209,35 +211,36 @@ func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now 
 
 // split returns, by part, a copy of a constraint or tag that lists only that part's resources.
 func (d *divider) split(e *cib.Element, partOf []int) map[int]*cib.Element {
-	own := map[int][]*cib.Element{}
+	childrenByPart := map[int][]*cib.Element{}
 	var common []*cib.Element
 	for _, r := range d.referred(e) {
-		own[partOf[r]] = nil
+		childrenByPart[partOf[r]] = nil
 	}
 	for _, c := range e.Children() {
 		switch c.Name() {
 		case "resource_ref", "obj_ref":
 			for _, r := range d.roots[c.ID()] {
-				if l := own[partOf[r]]; len(l) == 0 || l[len(l)-1] != c {
-					own[partOf[r]] = append(l, c)
+				if l := childrenByPart[partOf[r]]; len(l) == 0 || l[len(l)-1] != c {
+					childrenByPart[partOf[r]] = append(l, c)
 				}
 			}
 		case "resource_set":
 			for x, set := range d.split(c, partOf) {
-				own[x] = append(own[x], set)
+				childrenByPart[x] = append(childrenByPart[x], set)
 			}
 		default:
 			common = append(common, c)
 		}
 	}
 	out := map[int]*cib.Element{}
-	for x, children := range own {
+	for x, children := range childrenByPart {
 		out[x] = e.WithChildren(append(children, common...)...)
 	}
 	return out
 }
 
-// distributeNode does the same as distribute for one node's histories and resource-specific attributes.
+// distributeNode gives a node's operation histories and resource-specific attributes to their parts. It returns false if it
+// cannot.
 func (p *partition) distributeNode(state *cib.Element, d *divider, partOf []int) bool {
 	n := len(p.states)
 	at := slices.IndexFunc(p.nodes, func(n status.Node) bool { return n.State != nil && n.State.ID() == state.ID() })
@@ -278,7 +281,7 @@ func (p *partition) distributeNode(state *cib.Element, d *divider, partOf []int)
 func (p *partition) document(x *part) *cib.Element {
 	all := slices.DeleteFunc(slices.Compact([]*part{p.base, x}), func(x *part) bool { return x == nil })
 	configuration, states := p.frame.Child("configuration"), p.frame.Child("status")
-	sections := slices.Clone(configuration.Children())
+	sections := slices.Clone(configuration.Children()) // 0 is resources, 1 constraints, 2 tags; see distribute
 	var constraints []*cib.Element
 	for _, x := range all {
 		sections[0] = sections[0].Append(append(referenceHolder(x.referenced), x.resources...)...)
@@ -305,11 +308,11 @@ func (p *partition) document(x *part) *cib.Element {
 	return p.frame.WithChildren(configuration.WithChildren(sections...), states.WithChildren(append(nodes, states.Children()...)...))
 }
 
-// merge restores the original order of two parts' constraints. One that was split between both is made whole again.
-func (p *partition) merge(dealt []*cib.Element) (out []*cib.Element) {
-	slices.SortStableFunc(dealt, func(a, b *cib.Element) int { return p.origin[a] - p.origin[b] })
-	for i, c := range dealt {
-		if i > 0 && p.origin[c] == p.origin[dealt[i-1]] {
+// merge sorts the constraints of two parts into their original order. Two copies of one constraint are replaced by the original.
+func (p *partition) merge(copies []*cib.Element) (out []*cib.Element) {
+	slices.SortStableFunc(copies, func(a, b *cib.Element) int { return p.origin[a] - p.origin[b] })
+	for i, c := range copies {
+		if i > 0 && p.origin[c] == p.origin[copies[i-1]] {
 			out[len(out)-1] = p.constraints[p.origin[c]]
 		} else {
 			out = append(out, c)
@@ -319,11 +322,11 @@ func (p *partition) merge(dealt []*cib.Element) (out []*cib.Element) {
 }
 
 // referenceHolder wraps elements that a part's CIB needs only as targets of id-ref.
-func referenceHolder(borrowed []*cib.Element) []*cib.Element {
-	if len(borrowed) == 0 {
+func referenceHolder(targets []*cib.Element) []*cib.Element {
+	if len(targets) == 0 {
 		return nil
 	}
-	return []*cib.Element{cib.New("borrowed").WithChildren(borrowed...)}
+	return []*cib.Element{cib.New("borrowed").WithChildren(targets...)}
 }
 
 func hasRule(e *cib.Element) bool {

@@ -13,10 +13,10 @@ import (
 // its own, and reuses the result for similar parts. Because of these caches, it is not safe for concurrent use.
 type Planner struct {
 	*Study
-	trees     map[string]*decisionTree // by kind, failed resource and node classes
-	starts    map[startKey]start       // shared by parts that are alike
+	trees     map[string]*decisionTree // by kind of part, failed resource and node classes; see startOf
+	starts    map[startKey]start       // shared by twins: parts that differ only in their names
 	baselines map[string]*baseline     // by the names of the lost nodes
-	// last is the unpacked CIB of the tree lastRead. Only one is cached, because all would take too much memory.
+	// last caches the unpacked CIB of the tree lastRead. Only one CIB is cached, because all would take too much memory.
 	last     *status.Status
 	lastRead *decisionTree
 	cached   cachedOutcome
@@ -28,66 +28,68 @@ func (s *Study) Planner() *Planner {
 	return &Planner{Study: s, trees: map[string]*decisionTree{}, starts: map[startKey]start{}, baselines: map[string]*baseline{}}
 }
 
-// startKey identifies a scenario as it affects all parts that are alike.
+// startKey identifies a scenario for one part and all its twins.
 type startKey struct {
-	part     int // part.alike
-	lost, on string
-	failed   int // the failed resource's index in part.names, or -1
+	part     int    // the part's twin, as an index in partition.all
+	lost, on string // the lost nodes, joined by spaces, and the node of the failure
+	failed   int    // the failed resource's index in part.names, or -1
 }
 
-// start is a cursor at the root of a part's decision tree, with the turns that the part will take.
+// start is a cursor at the root of a part's [decisionTree], with its turns. In a turn, one top-level resource is placed.
 type start struct {
 	cursor
 	turns []turn
 }
 
-// errTied means that the parts affect each other by more than their load, so the whole cluster must be scheduled.
-var errTied = errors.New("the parts are tied together")
+// errNotIndependent means that the parts affect each other by more than their load, so the whole cluster must be scheduled.
+var errNotIndependent = errors.New("the parts are tied together")
 
-// startOf finds or creates the decision tree of part x in a scenario. A good guess of the load saves a scheduler run.
+// startOf finds or creates the decision tree of part x in a scenario. If the root is unexplored, it runs the scheduler with guess
+// as the load of the nodes. A good guess explores the branch that is needed next, and so saves a run.
 func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 	own := &p.parts.all[x]
-	e := startKey{part: own.alike, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
+	id := startKey{part: own.twin, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
 	if sc.Failed != "" {
-		e.failed = own.indexOf(p.indexOf[sc.Failed])
+		id.failed = own.indexOf(p.indexOf[sc.Failed])
 		if own.long != nil {
-			e.failed = own.long.typical[e.failed]
+			id.failed = own.long.typical[id.failed]
 		}
 	}
-	if s, known := p.starts[e]; known {
+	if s, known := p.starts[id]; known {
 		return s, nil
 	}
-	like := &p.parts.all[e.part]
-	if e.failed >= 0 {
-		sc.Failed = p.current.names[like.names[e.failed]]
+	twin := &p.parts.all[id.part]
+	if id.failed >= 0 {
+		sc.Failed = p.current.names[twin.names[id.failed]]
 	}
-	mapping, classes := p.parts.assignSlots(like, sc)
-	key := fmt.Sprint(like.kind, e.failed, classes)
+	mapping, classes := p.parts.assignSlots(twin, sc)
+	key := fmt.Sprint(twin.kind, id.failed, classes)
 	if p.trees[key] == nil {
-		c, err := p.newTree(like, e.failed, sc)
+		tree, err := p.newTree(twin, id.failed, sc)
 		if err != nil {
 			return start{}, err
 		}
-		c.slotMap, p.trees[key] = mapping, c
+		tree.slotMap, p.trees[key] = mapping, tree
 	}
-	c := p.trees[key]
-	b := start{cursor: cursor{c.first, mapping}}
-	if err := b.explore(guess, p.parts.empty()); err != nil {
-		return b, err
+	tree := p.trees[key]
+	begin := start{cursor: cursor{tree.first, mapping}}
+	if err := begin.explore(guess, p.parts.empty()); err != nil {
+		return begin, err
 	}
-	for _, t := range c.turns {
+	for _, t := range tree.turns { // translate the scores from the nodes of the tree's sample part to those of this part
 		scores := make([]int32, len(t.Scores))
 		for n, points := range t.Scores {
-			scores[mapping.nodes[c.slotMap.slots[n]]] = points
+			scores[mapping.nodes[tree.slotMap.slots[n]]] = points
 		}
 		t.Scores = scores
-		b.turns = append(b.turns, t)
+		begin.turns = append(begin.turns, t)
 	}
-	p.starts[e] = b
-	return b, nil
+	p.starts[id] = begin
+	return begin, nil
 }
 
-// newTree returns an empty decision tree with x as its sample. It returns errTied if the failure changes a node's state.
+// newTree returns an empty decision tree with x as its sample part. It returns errNotIndependent if the failure changes a node's
+// state, as with on-fail=fence, because that affects all other parts too.
 func (p *Planner) newTree(x *part, failed int, sc Scenario) (*decisionTree, error) {
 	tree := &decisionTree{parts: p.parts, part: x}
 	tree.first = &vertex{tree: tree}
@@ -112,13 +114,13 @@ func (p *Planner) newTree(x *part, failed int, sc Scenario) (*decisionTree, erro
 		return tree, nil
 	}
 	// Compare the node states with those of the same scenario without the failure, which the baseline has already read.
-	before, err := p.startOf(x.alike, Scenario{Lost: sc.Lost}, p.parts.empty())
+	before, err := p.startOf(x.twin, Scenario{Lost: sc.Lost}, p.parts.empty())
 	if err == nil {
 		_, err = tree.read()
 	}
 	sameState := func(own, like status.NodeID) bool { return tree.states[own] == before.tree.states[like] }
 	if err == nil && !slices.EqualFunc(before.nodes, before.tree.slotMap.nodes, sameState) {
-		err = errTied
+		err = errNotIndependent
 	}
 	return tree, err
 }
@@ -131,12 +133,12 @@ func (p *Planner) unpack(x *part, sc Scenario) (*status.Status, error) {
 	}
 	s := status.Unpack(root, p.now)
 	if len(s.Nodes) != len(p.parts.nodes) { // a node was known only from the history of a lost node
-		return nil, errTied
+		return nil, errNotIndependent
 	}
 	return s, nil
 }
 
-// nodeState reports whether a node can take resources.
+// nodeState holds the properties of a node that decide whether it can run resources.
 type nodeState struct {
 	online, unclean, pending, standby, standbyOnFail, maintenance, shutdown, reset bool
 }
@@ -145,7 +147,7 @@ func stateOf(n *status.Node) nodeState {
 	return nodeState{n.Online, n.Unclean, n.Pending, n.Standby, n.StandbyOnFail, n.Maintenance, n.Shutdown, n.RemoteReset}
 }
 
-// partResult is how far a part has got in a scenario. After its last turn, the cursor's leaf has its placement.
+// partResult is a part's position in its decision tree. After the part's last turn, the cursor's leaf holds the final placement.
 type partResult struct {
 	part, failed int // indexes in partition.all and in part.names; failed is -1 if nothing has failed
 	cursor

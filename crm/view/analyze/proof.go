@@ -8,8 +8,9 @@ import (
 	"systole/crm/status"
 )
 
-// This file handles losses after which the cluster has no proof that the node is off, for example because no fence
-// device can reach it. The scheduler alone would assume a successful fencing, so crm/control/forecast predicts these.
+// This file handles node losses after which the survivors have no proof that the node is off, for example because no fence device
+// can reach it. They must then not take over its resources. The scheduler would assume a successful fencing, so
+// crm/control/forecast predicts these scenarios instead.
 
 func (s *Study) readForecast(st *status.Status) (*forecast.Cluster, error) {
 	o := s.options
@@ -18,8 +19,8 @@ func (s *Study) readForecast(st *status.Status) (*forecast.Cluster, error) {
 
 // findBlockers records, for each node, what would block a failover after its loss.
 func (s *Study) findBlockers(st *status.Status) {
-	otherRules := s.cluster.Pair() != nil && s.options.KeepQuorum
-	if otherRules || len(s.nodes) < 2 {
+	pairRulesOff := s.cluster.Pair() != nil && s.options.KeepQuorum // two nodes, but the user assumes other quorum rules
+	if pairRulesOff || len(s.nodes) < 2 {
 		return
 	}
 	s.ignoresQuorum = st.Options.NoQuorum == status.NoQuorumIgnore
@@ -34,8 +35,8 @@ func (s *Study) findBlockers(st *status.Status) {
 
 func (s *Study) isBlocked(node string) bool { return s.blockers[node].Reason != "" }
 
-// lacksProof reports whether the survivors of a scenario get no proof that the lost nodes are off. Such a scenario is
-// slow to plan, so, except in a pair, the many scenarios that only serve to find unprotected resources return false.
+// lacksProof reports whether the survivors of a scenario get no proof that the lost nodes are off. Planning such a scenario is
+// slow, so, except in a two-node cluster, the result is always false for scenarios that are not listed in the report.
 func (s *Study) lacksProof(sc Scenario) bool {
 	reported := sc.Failed == "" && len(sc.Lost) <= s.options.Depth
 	switch {
@@ -49,8 +50,8 @@ func (s *Study) lacksProof(sc Scenario) bool {
 
 // planWithoutProof returns where the resources run after a scenario for which lacksProof is true.
 func (s *Study) planWithoutProof(sc Scenario) ([]assignment, error) {
-	at := s.current.at
-	if s.quorum(sc) {
+	running := s.current.at
+	if s.quorum(sc) { // without quorum nothing is rescheduled, so the survivors keep what they run
 		root, err := s.inject(s.root, Scenario{Failed: sc.Failed, On: sc.On})
 		if err != nil {
 			return nil, err
@@ -59,11 +60,11 @@ func (s *Study) planWithoutProof(sc Scenario) ([]assignment, error) {
 		if err != nil {
 			return nil, err
 		}
-		at = active(c.Without(sc.Lost...))
+		running = active(c.Without(sc.Lost...))
 	}
 	assignments := make([]assignment, len(s.current.names))
 	for i, name := range s.current.names {
-		p, ok := at[name]
+		p, ok := running[name]
 		if !ok { // a bundle stays as it is, because its containers never start without proof
 			p = s.current.at[name]
 		}
@@ -76,7 +77,7 @@ func survivors(nodes, lost []string) []string {
 	return slices.Compact(slices.SortedFunc(slices.Values(without(nodes, lost)), status.CompareNames))
 }
 
-// active returns the places of all primitives.
+// active returns, by configured ID, where each primitive is running and promoted.
 func active(s *status.Status) map[string]places {
 	at := map[string]places{}
 	for i := range s.Resources {
@@ -96,7 +97,7 @@ func active(s *status.Status) map[string]places {
 	return at
 }
 
-// faults returns the distinct blockers that an owner would not expect.
+// faults returns the distinct reasons for a blocked failover, except those that are by design, such as a manual confirmation.
 func (s *Study) faults() (causes []forecast.Cause) {
 	for _, node := range s.nodes {
 		cause := s.blockers[node]

@@ -46,8 +46,7 @@ type Report struct {
 	Devices []string `json:"-"`
 }
 
-// Report joins the outcomes of all scenarios, given in their order. Stops and demotions of the resources in except do
-// not count.
+// Report combines the outcomes of all [Study.Scenarios] into a report. It ignores stops and demotions of the resources in except.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r := Report{Waits: s.waits, RideOut: s.rideOut, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.current.names), Depth: s.options.Depth, Devices: s.devices}
 	r.Blockers = s.faults()
@@ -73,8 +72,8 @@ func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	return r
 }
 
-// onlyTargetLeft reports whether a scenario leaves a fence device no node but the one that it fences. No node fences itself, so no
-// configuration could keep the device in use.
+// onlyTargetLeft reports whether the only node left to run a fence device is the node that the device fences. A node never fences
+// itself, so no configuration could avoid that stop, and it is not counted.
 func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
 	target, ok := s.options.Targets[device]
 	if !ok {
@@ -88,17 +87,17 @@ func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
 }
 
 // unprotected returns the resources that survive the loss of one node, but stop after some second loss that keeps quorum.
-func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
+func (s *Study) unprotected(singleLoss Outcome, outcomes []Outcome) []string {
 	stopped := map[string]bool{}
-	for _, two := range outcomes {
-		if len(two.Lost) != 2 || !two.Quorum || !slices.Contains(two.Lost, one.Lost[0]) {
+	for _, doubleLoss := range outcomes {
+		if len(doubleLoss.Lost) != 2 || !doubleLoss.Quorum || !slices.Contains(doubleLoss.Lost, singleLoss.Lost[0]) {
 			continue
 		}
-		for _, name := range two.Stops {
+		for _, name := range doubleLoss.Stops {
 			stopped[name] = true
 		}
 	}
-	for _, name := range one.Stops {
+	for _, name := range singleLoss.Stops {
 		delete(stopped, name)
 	}
 	return slices.DeleteFunc(slices.Clone(s.current.names), func(name string) bool { return !stopped[name] })
@@ -145,7 +144,8 @@ func (r Report) String() string {
 			if !kind.has(o) {
 				continue
 			}
-			if n++; n > maxRows {
+			n++
+			if n > maxRows {
 				continue
 			}
 			what := o.Scenario.String()
@@ -154,7 +154,8 @@ func (r Report) String() string {
 			}
 			row(what, strconv.Itoa(len(o.Moves)), o.stopped(), abbreviated(o.Unprotected), o.promoted())
 		}
-		if harmless -= n; n > maxRows {
+		harmless -= n
+		if n > maxRows {
 			more = append(more, fmt.Sprintf("%d %s", n-maxRows, kind.name))
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file reports which resources wait for a silent node to return.
+// This file reports the ride-out: how long the cluster waits for an unresponsive node to return before it fails over. Quick
+// resources are those that fail over without this wait.
 
 // RideOut is the time that a node which stops responding has to return.
 type RideOut struct {
@@ -48,7 +49,7 @@ func (r RideOut) sentence() string {
 	return text + " These resources fail over without waiting: " + abbreviated(r.Quick) + "."
 }
 
-// pairWait returns a sentence on how long a pair waits before a takeover, or "" if s.waits is more precise.
+// pairWait returns a sentence on how long a two-node cluster waits before a takeover, or "" if s.waits has more precise times.
 func (s *Study) pairWait() string {
 	wait := pair.DescribeWait(effective.Read(s.root, s.now))
 	if wait == "" || s.waits != nil || s.pair.Takeover != pair.Everything {

@@ -12,32 +12,32 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the parts (sets of tied resources) that behave alike, so that they are scheduled only once. Each is
-// serialised into a signature without its names, agent parameters, timeouts and times of success; equal signatures mean
-// the same kind. What the CIB records about each node is serialised separately, as the node's class. Example: with 100
-// virtual IPs on 16 equal nodes, the loss of a node is planned for two cases: it ran the IP, or not.
+// This file finds the parts (independent sets of resources) that the scheduler treats alike, so that only one of them has to be
+// scheduled. Each part is serialised into a signature that omits its names, agent parameters, timeouts and timestamps of
+// successes. Parts with equal signatures are of one kind. Likewise, nodes with the same state and history for a part are of one
+// class. Example: with 100 virtual IPs on 16 equal nodes, the loss of a node has only two cases: it ran the IP, or not.
 
-// classify sets the kind, nodeClasses and alike fields of every part.
+// classify sets the kind, nodeClasses and twin fields of every part.
 func (p *partition) classify() {
-	kinds, classes, alike := interner{}, interner{}, interner{}
-	own := make([]string, len(p.nodes))
+	kinds, classes, twin := interner{}, interner{}, interner{}
+	nodeSignatures := make([]string, len(p.nodes))
 	for n := range p.nodes {
-		own[n] = p.nodeSignature(&p.nodes[n])
+		nodeSignatures[n] = p.nodeSignature(&p.nodes[n])
 	}
 	if p.base != nil {
 		_, nodes := p.signatures(p.base)
-		for n := range own {
-			own[n] += string(nodes[n]) + "|"
+		for n := range nodeSignatures {
+			nodeSignatures[n] += string(nodes[n]) + "|"
 		}
 	}
 	for i := range p.all {
 		x := &p.all[i]
 		kind, nodes := p.signatures(x)
-		x.kind, x.nodeClasses = kinds.of(kind, i), make([]int, len(own))
-		for n := range own {
-			x.nodeClasses[n] = classes.of(own[n]+string(nodes[n]), len(classes))
+		x.kind, x.nodeClasses = kinds.of(kind, i), make([]int, len(nodeSignatures))
+		for n := range nodeSignatures {
+			x.nodeClasses[n] = classes.of(nodeSignatures[n]+string(nodes[n]), len(classes))
 		}
-		x.alike = alike.of(fmt.Sprint(x.kind, x.nodeClasses), i)
+		x.twin = twin.of(fmt.Sprint(x.kind, x.nodeClasses), i)
 	}
 }
 
@@ -52,7 +52,8 @@ func (f interner) of(text string, n int) int {
 	return n
 }
 
-// nodeSignature serialises the state of a node that matters to every part. It has the name only if rules can test nodes.
+// nodeSignature serialises the node state that matters to every part. The name is included only for remote nodes, or if rules
+// test nodes.
 func (p *partition) nodeSignature(n *status.Node) string {
 	d := fmt.Sprint(stateOf(n), n.Kind, n.Unseen, n.Expected, n.Unproven, n.ProofBy, n.DiscoveryOff, n.Score, n.ConfigScore, n.Attributes["terminate"])
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
@@ -60,7 +61,7 @@ func (p *partition) nodeSignature(n *status.Node) string {
 			d += name + "=" + n.Attributes[name] + " "
 		}
 	}
-	if p.asksNodes || n.IsRemote() {
+	if p.distinguishesNodes || n.IsRemote() {
 		d += n.Name
 	}
 	return d
@@ -70,18 +71,18 @@ func (p *partition) nodeSignature(n *status.Node) string {
 type signature struct {
 	buf   []byte
 	names map[string]int // the part's resource IDs, which are written as these numbers
-	// known has the cluster's nodes by name. A location's node is left out here, because it counts for the node's class.
+	// known has the cluster's nodes by name. A location constraint's node is not written, because it goes into the node's class.
 	known map[string]status.NodeID
 	// devices has the IDs of the fence devices, the only primitives whose parameters matter.
 	devices map[string]bool
-	// asksNodes is true if a rule or a clone can distinguish between nodes, so that each node is a class of its own.
-	asksNodes bool
+	// distinguishesNodes is true if a rule or a clone can distinguish between nodes, so that each node is a class of its own.
+	distinguishesNodes bool
 }
 
-// signatures returns the signature of a part, and for each node that of the part's locations and history there.
+// signatures returns the signature of a part and, for each node, a signature of the part's locations and history on that node.
 func (p *partition) signatures(x *part) (kind string, nodes [][]byte) {
 	d := signature{names: map[string]int{}, known: p.known, devices: p.devices, buf: slices.Clone(x.notes)}
-	d.asksNodes = p.packing && len(x.tops) > 1 // then the node order decides the order of its turns
+	d.distinguishesNodes = p.usesUtilization && len(x.tops) > 1 // the order of nodes then decides which resource is placed first
 	for _, r := range x.resources {
 		d.number(r)
 	}
@@ -109,7 +110,7 @@ func (p *partition) signatures(x *part) (kind string, nodes [][]byte) {
 		nodes[n] = d.buf
 	}
 	for n := range nodes {
-		if d.asksNodes {
+		if d.distinguishesNodes {
 			nodes[n] = append(nodes[n], p.nodes[n].Name...)
 		}
 	}
@@ -140,7 +141,7 @@ func (s *slotMap) node(slot int) status.NodeID {
 // failure. It also returns the sort key of each slot. Parts of one kind with equal keys share a decision tree.
 func (p *partition) assignSlots(x *part, sc Scenario) (s *slotMap, classes []int) {
 	sortKey := func(n status.NodeID) int {
-		s, name := 3*x.nodeClasses[n], p.nodes[n].Name
+		s, name := 3*x.nodeClasses[n], p.nodes[n].Name // each class has three keys, one for each role
 		switch {
 		case slices.Contains(sc.Lost, name):
 			return s + 1
@@ -179,7 +180,7 @@ func (d *signature) text(s string) { d.buf = append(append(d.buf, s...), 0) }
 func (d *signature) name(s string) {
 	base := status.BaseName(s)
 	if n, own := d.names[base]; own {
-		d.buf = strconv.AppendInt(append(d.buf, 1), int64(n), 10)
+		d.buf = strconv.AppendInt(append(d.buf, 1), int64(n), 10) // the byte 1 sets a number apart from a literal name
 		s = s[len(base):]
 	}
 	d.text(s)
@@ -197,14 +198,16 @@ func (d *signature) element(e *cib.Element) {
 	d.text(e.Name())
 	switch e.Name() {
 	case "rule", "clone", "master", "bundle":
-		d.asksNodes = true
+		d.distinguishesNodes = true
 	}
 	for _, a := range e.Attrs() {
 		_, isNode := d.known[a.Value]
-		d.asksNodes = d.asksNodes || isNode && a.Name != "node" || a.Name == "node-attribute" || d.devices[a.Value]
+		if isNode && a.Name != "node" || a.Name == "node-attribute" || d.devices[a.Value] {
+			d.distinguishesNodes = true // the value names a node or a fence device, or a node attribute is compared
+		}
 		switch _, own := d.names[a.Value]; {
 		case a.Name == "description", a.Name == "id" && !own, a.Name == "node" && isNode, a.Name == "timeout" && e.Name() == "op":
-			// left out
+			// these attributes do not affect placement, or count for the node's class
 		case a.Name == "name" && attributeOwner(a.Value) != "": // a node attribute about a resource
 			about := attributeOwner(a.Value)
 			before, after, _ := strings.Cut(a.Value, about)
@@ -216,10 +219,10 @@ func (d *signature) element(e *cib.Element) {
 			d.name(a.Value)
 		}
 	}
-	plain := e.Name() == "primitive" && !d.devices[e.ID()]
+	paramsIrrelevant := e.Name() == "primitive" && !d.devices[e.ID()]
 	d.buf = append(d.buf, '(')
 	for _, c := range e.Children() {
-		if !(plain && c.Name() == "instance_attributes" && hasOnlyValues(c)) {
+		if !(paramsIrrelevant && c.Name() == "instance_attributes" && hasOnlyValues(c)) {
 			d.element(c)
 		}
 	}
@@ -243,14 +246,14 @@ func (d *signature) history(h *cib.Element) {
 	ops := slices.Clone(h.Children())
 	slices.SortStableFunc(ops, func(a, b *cib.Element) int { return cmp.Compare(callID(a), callID(b)) })
 	for _, op := range ops {
-		_, rest, _ := strings.Cut(op.Get("transition-key"), ":")
+		_, rest, _ := strings.Cut(op.Get("transition-key"), ":") // ACTION:TRANSITION:EXPECTED_RC:UUID
 		_, rest, _ = strings.Cut(rest, ":")
 		expected, _, _ := strings.Cut(rest, ":")
 		succeeded := op.Get("op-status") == "0" && op.Get("rc-code") == expected && !strings.HasSuffix(op.ID(), "_last_failure_0")
 		for _, a := range op.Attrs() {
 			switch a.Name {
 			case "migrate_source", "migrate_target":
-				d.asksNodes = d.asksNodes || a.Value != ""
+				d.distinguishesNodes = d.distinguishesNodes || a.Value != ""
 				d.text(a.Value)
 			case "operation", "interval", "rc-code", "op-status":
 				d.text(a.Value)

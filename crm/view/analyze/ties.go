@@ -11,8 +11,9 @@ import (
 	"systole/crm/status"
 )
 
-// divider groups top-level resources into parts with a union-find structure, by the constraints and rules that tie them. A
-// top-level resource is an index in Status.Listing. It may tie too much, which costs time, but never too little.
+// divider groups top-level resources into parts that can be scheduled independently. Two resources join one part if a constraint
+// or a rule links them. It is a union-find structure over indexes in Status.Listing. Joining too much only costs time; joining
+// too little would give wrong results.
 type divider struct {
 	s    *status.Status
 	sets *rules.Sets
@@ -21,10 +22,11 @@ type divider struct {
 	parent []int // the union-find parent of each top-level resource
 	base   []int // the top-level resources that connect remote nodes or unfence
 	// unclear is true if the resources of some constraint cannot be determined, so the cluster must not be divided.
-	unclear bool
+	indivisible bool
 }
 
-// index fills roots and base, joins the base and each container with its contents, and returns each resource's top level.
+// index fills d.roots and d.base. It joins all resources of d.base, and each container with the resources inside it. It returns,
+// for every resource, the index of its top-level resource.
 func (d *divider) index() []int {
 	top := make([]int, len(d.s.Resources))
 	for i, r := range d.s.Listing {
@@ -49,6 +51,7 @@ func (d *divider) index() []int {
 		}
 	}
 	for i := range d.s.Resources {
+		// A resource that runs in a container must be scheduled together with that container.
 		if c := d.s.Resources[i].Container; c != status.NoRes {
 			d.join([]int{top[i], top[c]})
 		}
@@ -86,22 +89,17 @@ func (d *divider) join(roots []int) {
 // tie joins the resources that constraints and rules tie together.
 func (d *divider) tie(configuration *cib.Element) {
 	for _, e := range children(configuration.Child("resources")) {
-		if about := d.testedByRules(e); len(about) > 0 {
-			d.join(append(about, d.roots[e.ID()]...))
+		if tested := d.testedByRules(e); len(tested) > 0 {
+			d.join(append(tested, d.roots[e.ID()]...))
 		}
 	}
 	for _, c := range children(configuration.Child("constraints")) {
-		if about := d.testedByRules(c); len(about) > 0 || !isPerResource(c) {
-			d.join(append(about, d.named(c)...))
+		if tested := d.testedByRules(c); len(tested) > 0 || !isPerResource(c) {
+			d.join(append(tested, d.named(c)...))
 		}
 	}
-	managed := -1
-	for i, r := range d.s.Listing { // whether nodes are fenced depends on whether anything is managed
-		if d.manages(r) {
-			managed = i
-			break
-		}
-	}
+	// The scheduler fences nodes only if some resource is managed, so unmanaged resources must share a part with a managed one.
+	managed := slices.IndexFunc(d.s.Listing, d.manages)
 	for i, r := range d.s.Listing {
 		if managed >= 0 && !d.manages(r) {
 			d.join([]int{managed, i})
@@ -125,7 +123,8 @@ var references = map[string]bool{"rsc": true, "with-rsc": true, "first": true, "
 // named returns the top-level resources that a constraint names, including in its resource sets.
 func (d *divider) named(constraint *cib.Element) (out []int) {
 	for e := range cib.All(constraint) {
-		if out = append(out, d.referred(e)...); e.Name() == "resource_ref" {
+		out = append(out, d.referred(e)...)
+		if e.Name() == "resource_ref" {
 			out = append(out, d.roots[e.ID()]...)
 		}
 	}
@@ -150,20 +149,21 @@ func (d *divider) matched(e *cib.Element) (out []int) {
 	}
 	match := model.Pattern(e.Get("rsc-pattern"))
 	for i, r := range d.s.Listing {
-		if _, meant := match(d.s.Resources[r].ID); meant {
+		if _, matches := match(d.s.Resources[r].ID); matches {
 			out = append(out, i)
 		}
 	}
 	return out
 }
 
-// testedByRules returns the resources whose node attributes, such as a fail count, the rules in an element test.
+// testedByRules returns the resources whose node attributes, such as fail-count-web, the rules in an element test. It sets
+// d.indivisible if it cannot tell the resources: for an attribute name with a %-placeholder, or a resource set given by id-ref.
 func (d *divider) testedByRules(in *cib.Element) (out []int) {
 	for _, root := range append(d.appendReferenced(nil, in), in) {
 		for e := range cib.All(root) {
-			about := attributeOwner(cmp.Or(e.Get("attribute"), e.Get("score-attribute")))
-			out = append(out, d.roots[about]...)
-			d.unclear = d.unclear || strings.Contains(about, "%") || e.Name() == "resource_set" && e.Get("id-ref") != ""
+			tested := attributeOwner(cmp.Or(e.Get("attribute"), e.Get("score-attribute")))
+			out = append(out, d.roots[tested]...)
+			d.indivisible = d.indivisible || strings.Contains(tested, "%") || e.Name() == "resource_set" && e.Get("id-ref") != ""
 		}
 	}
 	return out

@@ -8,21 +8,22 @@ import (
 	"systole/crm/status"
 )
 
-// This file lets similar parts (independent sets of resources) share scheduler runs. Example: a virtual IP that loses its
-// node goes to b or c, whichever has fewer resources. The tree has that choice once, and each such IP takes its branch.
+// This file lets similar parts (independent sets of resources) share scheduler runs. Example: a virtual IP that loses its node
+// goes to b or c, whichever has fewer resources. A decision tree records that choice once, with a branch for b and one for c.
+// Every similar IP then follows a branch instead of running the scheduler.
 
-// decisionTree caches the scheduler's decisions for one kind of part in one scenario. It branches wherever the choice
-// of a node depends on the load that other parts cause, and grows on demand by running the scheduler on one sample
-// part. Nodes appear in it as slots, so that every part of the kind can walk the tree with its own [slotMap].
+// decisionTree caches the scheduler's decisions for one kind of part in one scenario. It branches wherever the choice of a node
+// depends on the load that other parts cause, and grows on demand by running the scheduler on one sample part. Nodes appear as
+// slots (anonymous numbers), which each part translates to its real nodes with a [slotMap].
 type decisionTree struct {
-	parts   *partition
-	part    *part       // the sample part
-	slotMap *slotMap    // of the sample part
-	names   []string    // the sample's resources; of a long group, only those that are scheduled
-	states  []nodeState // by node; set by read
-	turns   []turn      // set by the first run of the scheduler
-	first   *vertex     // the root
-	unsure  bool        // the scheduler needs more of the other parts than their load, so the tree is useless
+	parts    *partition
+	part     *part       // the sample part
+	slotMap  *slotMap    // of the sample part
+	names    []string    // the sample's resources; of a long group, only those that are scheduled
+	states   []nodeState // by node; set by read
+	turns    []turn      // set by the first run of the scheduler
+	first    *vertex     // the root
+	unusable bool        // the decisions depend on more than the other parts' load, so they cannot be cached
 	// read unpacks the sample part's CIB.
 	read func() (*status.Status, error)
 }
@@ -38,7 +39,7 @@ type vertex struct {
 	tree   *decisionTree
 	parent *vertex
 	answer int       // the slot that was chosen at the parent; nowhere if the parent ended a turn
-	known  bool      // the scheduler has been here, so the fields below are set
+	known  bool      // a scheduler run has reached this vertex, so the fields below are set
 	choice *choice   // the choice to make here; nil at the end of a turn
 	gained load      // the load that this turn has added to each slot so far
 	next   []*vertex // the children, by answer+1
@@ -47,13 +48,13 @@ type vertex struct {
 
 // leaf is the final placement of a part, after its last turn.
 type leaf struct {
-	placements []slotPlaces // by index in decisionTree.names
-	assigned   []int        // likewise, the slot assigned to each member of a long group, even if it cannot start
-	base       []bool       // for each resource of the base whether it has a node, and whether it will run
+	placements []slotPlacement // by index in decisionTree.names
+	assigned   []int           // likewise, the slot assigned to each member of a long group, even if it cannot start
+	base       []bool          // two entries for each resource of partition.base: whether it has a node, and whether it will run
 }
 
-// slotPlaces is [places] with slots instead of node names.
-type slotPlaces struct{ nodes, promoted []int }
+// slotPlacement is [places] with slots instead of node names.
+type slotPlacement struct{ nodes, promoted []int }
 
 // child returns the vertex that follows an answer, and creates it if necessary.
 func (v *vertex) child(answer int) *vertex {
@@ -75,52 +76,53 @@ type cursor struct {
 
 // takeTurn walks to the end of the current turn, and makes each choice as if the nodes had the load before+shift. The
 // load that the turn has added is in the parent of the vertex that it returns.
-func (s cursor) takeTurn(before, shift load) (end cursor, depends dependence, err error) {
-	v := loadView{capacities: s.tree.parts.capacities, slotMap: s.slotMap, before: before, shift: shift}
+func (c cursor) takeTurn(before, shift load) (end cursor, depends dependence, err error) {
+	v := loadView{capacities: c.tree.parts.capacities, slotMap: c.slotMap, before: before, shift: shift}
 	for {
-		if err := s.explore(before, shift); err != nil {
-			return s, depends, err
+		if err := c.explore(before, shift); err != nil {
+			return c, depends, err
 		}
-		if s.choice == nil {
-			s.vertex = s.child(nowhere)
-			return s, depends, nil
+		if c.choice == nil {
+			c.vertex = c.child(nowhere)
+			return c, depends, nil
 		}
-		v.gained = s.gained
-		slot, d := v.decide(s.choice)
-		s.vertex, depends = s.child(slot), max(depends, d)
+		v.gained = c.gained
+		slot, d := v.decide(c.choice)
+		c.vertex, depends = c.child(slot), max(depends, d)
 	}
 }
 
 // explore runs the scheduler if the cursor's vertex is still unknown, and adds the whole path of that run to the tree.
-func (s cursor) explore(before, shift load) error {
-	tree := s.tree
-	if !s.known && !tree.unsure {
+func (c cursor) explore(before, shift load) error {
+	tree := c.tree
+	if !c.known && !tree.unusable {
 		cib, err := tree.read()
 		if err != nil {
 			return err
 		}
 		caps := tree.parts.capacities
-		x := &explorer{decisionTree: tree, cib: cib, at: tree.first, own: loadView{caps, s.slotMap, before, shift, nil},
+		x := &explorer{decisionTree: tree, cib: cib, at: tree.first, own: loadView{capacities: caps, slotMap: c.slotMap, before: before, shift: shift},
 			base: loadView{caps, tree.slotMap, caps.empty(), caps.empty(), caps.empty()}}
-		for m := s.vertex; m.parent != nil; m = m.parent {
+		for m := c.vertex; m.parent != nil; m = m.parent {
 			x.answers = append(x.answers, m.answer)
 		}
 		tree.turns = tree.turns[:0]
 		x.finish(scheduler.ScheduleStatus(cib, scheduler.Options{PlanOnly: true, Others: x}))
 	}
-	if tree.unsure {
-		return errTied
+	if tree.unusable {
+		return errNotIndependent
 	}
 	return nil
 }
 
-// explorer implements [placement.Others] to record one scheduler run in a tree. It replays the answers that lead to the
-// unknown vertex, and then chooses by the current load. The base's resources are not recorded, and see empty nodes.
+// explorer implements [placement.Others] to record one scheduler run in a tree. It first repeats the choices that lead to the
+// unknown vertex, and then chooses by the current load. The resources of partition.base are in every part's CIB; their choices
+// are not recorded, and are made as if all nodes were empty.
 type explorer struct {
 	*decisionTree
 	cib       *status.Status
 	at        *vertex   // the current position
-	answers   []int     // those still to replay, in reverse order
+	answers   []int     // the slots still to choose on the way to the unknown vertex, the next one last
 	own, base loadView  // the loads that the part and the base see
 	active    *loadView // own or base, whichever has the current turn
 }
@@ -130,7 +132,8 @@ func (x *explorer) Turn(t placement.Turn) {
 	top := slices.Index(x.part.ids, x.cib.Resources[t.Resource].ID)
 	x.active = &x.base
 	if top >= 0 {
-		x.active, x.own.gained, x.turns = &x.own, x.own.empty(), append(x.turns, turn{t, top})
+		x.active, x.own.gained = &x.own, x.own.empty()
+		x.turns = append(x.turns, turn{t, top})
 	}
 }
 
@@ -146,7 +149,7 @@ func (x *explorer) Choose(asked placement.Choice) status.NodeID {
 		slot, _ := x.base.decide(c)
 		return x.slotMap.node(slot)
 	}
-	if x.part.long != nil && slices.Max(x.own.gained) > 0 { // within a long group, the abridged members understate the load
+	if x.part.long != nil && slices.Max(x.own.gained) > 0 { // a shortened group has too few members to give the true load
 		x.Unsure()
 	}
 	x.step(c)
@@ -157,7 +160,7 @@ func (x *explorer) Count(r status.ResID, n status.NodeID, more int) {
 	x.parts.add(x.active.gained, x.slotMap.slots[n], x.cib.Resources[r].Utilization, more)
 }
 
-func (x *explorer) Unsure() { x.unsure = true }
+func (x *explorer) Unsure() { x.unusable = true }
 
 // step records a choice, or with nil the end of a turn, and advances to the next vertex.
 func (x *explorer) step(c *choice) {
@@ -184,7 +187,7 @@ func (x *explorer) finish(r *scheduler.Result) {
 	}
 	final, after := &leaf{}, layoutOf(r)
 	for _, name := range x.names {
-		final.placements = append(final.placements, slotPlaces{nodes: toSlots(after.at[name].nodes), promoted: toSlots(after.at[name].promoted)})
+		final.placements = append(final.placements, slotPlacement{nodes: toSlots(after.at[name].nodes), promoted: toSlots(after.at[name].promoted)})
 	}
 	for i, goes := range r.Goes() {
 		id, assigned := x.cib.Resources[i].ID, r.Placement.Node[i]

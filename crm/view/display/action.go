@@ -58,7 +58,7 @@ func actionElement(s simulate.Step) *cib.Element {
 	return element("cluster_action", "task", a.Task, "node", a.Node, "id", s.Resource)
 }
 
-// WholeDrawing returns the graph of a plan, including the actions that will not run (crm_simulate -a).
+// WholeDrawing returns the transition graph for Graphviz, including the actions that will not run (crm_simulate --all-actions).
 func WholeDrawing(r *scheduler.Result) transition.Drawing {
 	var d transition.Drawing
 	name := func(a *scheduler.Action) string {
@@ -71,7 +71,7 @@ func WholeDrawing(r *scheduler.Result) transition.Drawing {
 		a := &r.Plan.Actions[i]
 		d.Actions = append(d.Actions, transition.DrawnAction{Name: name(a), Executed: a.InGraph, Optional: a.Optional, Pseudo: a.Pseudo})
 		for _, id := range a.Before {
-			first := &r.Plan.Actions[id-1]
+			first := &r.Plan.Actions[id-1] // action IDs count from 1
 			d.Edges = append(d.Edges, transition.DrawnEdge{From: name(first), To: name(a), Solid: a.InGraph && first.InGraph})
 		}
 	}

@@ -20,7 +20,8 @@ type ban struct {
 	PromotedOnly bool
 }
 
-// bans returns the location constraints in force with a negative score, last first, like crm_mon. A rule's ban has its ID.
+// bans returns the active location constraints with a negative score, in reverse order of configuration, as crm_mon lists them. A
+// ban that comes from a rule carries the ID of the rule.
 func (v *View) bans() []ban {
 	var all []ban
 	ev := v.Status.Evaluator()

@@ -252,17 +252,17 @@ func (v *View) boardNode(n *status.Node) NodeState {
 // boardResources lists the configured resources. All instances of a clone's primitive go into one entry.
 func (v *View) boardResources() []ResourceState {
 	var all []ResourceState
-	at := map[string]int{}
+	indexByID := map[string]int{}
 	ev := v.Status.Evaluator()
 	farm := v.farm()
 	services := catalog.NewIndex(v.Status)
 	var walk func(id status.ResID, in string)
 	walk = func(id status.ResID, in string) {
 		r := &v.Status.Resources[id]
-		i, known := at[r.BaseID]
+		i, known := indexByID[r.BaseID]
 		if !known {
 			i = len(all)
-			at[r.BaseID] = i
+			indexByID[r.BaseID] = i
 			all = append(all, ResourceState{ID: r.BaseID, Kind: r.Kind.String(), In: in, Disabled: targetRole(r) == status.RoleStopped, Managed: r.Managed, Removed: r.Orphan, Instances: []InstanceState{}})
 		}
 		if r.Kind == model.Primitive {
@@ -278,7 +278,7 @@ func (v *View) boardResources() []ResourceState {
 	for _, id := range v.Status.Listing {
 		if r := &v.Status.Resources[id]; v.wantsResource(r) && (!r.Orphan || r.IsActive()) {
 			walk(id, "")
-			top := &all[at[r.BaseID]]
+			top := &all[indexByID[r.BaseID]]
 			if title := services.Title(r.ID); title != r.ID {
 				top.Title = title
 			}

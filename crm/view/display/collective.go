@@ -14,7 +14,8 @@ import (
 
 // This file renders crm_mon's list of resources, and the collective resources in it: groups, clones and bundles.
 
-// resourceList returns the section with the active resources, or with -r all. With -n, it has only the inactive ones.
+// resourceList returns the section that lists the active resources, or with --inactive all of them. With --group-by-node it lists
+// only the inactive ones, because the active ones appear under their nodes.
 func (v *View) resourceList() Section {
 	o := v.Options
 	s := Section{Title: "Active Resources"}
@@ -49,7 +50,7 @@ func (v *View) resourceList() Section {
 func (v *View) skips(r *status.Resource) bool {
 	o := v.Options
 	switch {
-	case r.Orphan && !v.fullyActive(r), v.implied(r):
+	case r.Orphan && !v.fullyActive(r), v.isGuestConnection(r):
 		return true
 	case o.GroupByNode && v.fullyActive(r):
 		return true
@@ -61,26 +62,24 @@ func (v *View) skips(r *status.Resource) bool {
 
 // onOtherNodes reports whether a resource is active, but not on the nodes that --node selects.
 func (v *View) onOtherNodes(r *status.Resource) bool {
-	return v.Options.Node != "" && v.partlyActive(r) && !v.onWanted(r)
+	return v.Options.Node != "" && v.partlyActive(r) && !v.onSelectedNode(r)
 }
 
-func (v *View) onWanted(r *status.Resource) bool {
+func (v *View) onSelectedNode(r *status.Resource) bool {
 	if r.Kind == model.Primitive {
 		return slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return v.wantsNode(&v.Status.Nodes[n]) })
 	}
-	return slices.ContainsFunc(v.parts(r), func(id status.ResID) bool { return v.onWanted(&v.Status.Resources[id]) })
+	return slices.ContainsFunc(v.parts(r), func(id status.ResID) bool { return v.onSelectedNode(&v.Status.Resources[id]) })
 }
 
-// implied reports whether a top-level resource is the implicit connection of a guest, which is shown as a node instead.
-func (v *View) implied(r *status.Resource) bool { return r.Internal && r.RemoteConnection }
+// isGuestConnection reports whether a resource is the implicit connection to a guest node, which is shown as a node instead.
+func (v *View) isGuestConnection(r *status.Resource) bool { return r.Internal && r.RemoteConnection }
 
-// fullyActive reports whether every part of a resource is active.
 func (v *View) fullyActive(r *status.Resource) bool { return v.active(r, true) }
 
-// partlyActive reports whether any part of a resource is active.
 func (v *View) partlyActive(r *status.Resource) bool { return v.active(r, false) }
 
-// active reports whether all parts of a resource are active or, without all, whether any is.
+// active reports whether all primitives in a resource are active or, if all is false, whether at least one is.
 func (v *View) active(r *status.Resource, all bool) bool {
 	if r.Kind == model.Primitive {
 		return slices.ContainsFunc(r.Active, func(id status.NodeID) bool {
@@ -117,7 +116,7 @@ func (v *View) resourceLines(r *status.Resource) []Line {
 	case model.Bundle:
 		return v.bundleLines(r)
 	}
-	return []Line{v.primitiveLine(r, v.name(r), placedWhere)}
+	return []Line{v.primitiveLine(r, v.name(r), v.soleNode(r), len(r.Active) > 1)}
 }
 
 func (v *View) groupLines(r *status.Resource) []Line {
@@ -175,7 +174,7 @@ func (v *View) stateNotes(r *status.Resource) []string {
 	return notes
 }
 
-// disabled reports whether target-role keeps a resource from its full role.
+// disabled reports whether target-role keeps a resource stopped, or keeps a promotable clone unpromoted.
 func (v *View) disabled(r *status.Resource) bool {
 	target := targetRole(r)
 	return target == status.RoleStopped || target == status.RoleUnpromoted && r.Promotable
@@ -203,13 +202,16 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 	var promoted, started []*status.Node
 	for _, id := range r.Children {
 		c := &v.Status.Resources[id]
-		switch node := v.summaryNode(c); {
+		node := v.summaryNode(c)
+		inactive := !v.partlyActive(c)
+		changingRole := c.Kind == model.Primitive && pendingWords[resources.Action(v.pending(c))] != ""
+		switch {
 		case v.onOtherNodes(c) || !v.wantsResource(c): // filtered out
-		case v.Farm != "" && !v.partlyActive(c) && !v.unusual(c) && v.stoppedLists(r) == nil: // a farm's instance that is not needed
+		case v.Farm != "" && inactive && !v.needsOwnLine(c) && v.stoppedLists(r) == nil: // a spare instance in a web farm
 		case r.Unique || v.Options.Detail:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
-		case !v.partlyActive(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""): // inactive; see stoppedLists
-		case node == nil:
+		case inactive && !changingRole: // stoppedLists covers it
+		case node == nil: // the instance cannot be summarised, so it gets its own line
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
 		case v.instanceRole(c) == status.RolePromoted:
 			promoted = append(promoted, node)
@@ -218,7 +220,7 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 		}
 	}
 	if len(promoted) > 0 {
-		line.Sub = append(line.Sub, Line{Text: "Promoted: " + v.sorted(promoted)})
+		line.Sub = append(line.Sub, Line{Text: "Promoted: " + v.nodeNameList(promoted)})
 	}
 	if len(started) > 0 {
 		role := "Started"
@@ -228,7 +230,7 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 				role += " (target-role)"
 			}
 		}
-		line.Sub = append(line.Sub, Line{Text: role + ": " + v.sorted(started)})
+		line.Sub = append(line.Sub, Line{Text: role + ": " + v.nodeNameList(started)})
 	}
 	if v.Options.Inactive && !r.Unique && !v.Options.Detail && r.Clone.Max > len(promoted)+len(started) {
 		line.Sub = append(line.Sub, v.stoppedLists(r)...)
@@ -253,7 +255,7 @@ func (v *View) childID(r *status.Resource) string {
 // summaryNode returns the node of an instance that can be summarised: it is fully active on one node that is not lost,
 // and is not failed, unmanaged, orphaned or changing. Otherwise, it returns nil.
 func (v *View) summaryNode(c *status.Resource) *status.Node {
-	if v.unusual(c) || !v.fullyActive(c) {
+	if v.needsOwnLine(c) || !v.fullyActive(c) {
 		return nil
 	}
 	var place *status.Node
@@ -263,7 +265,8 @@ func (v *View) summaryNode(c *status.Resource) *status.Node {
 			return nil
 		}
 		n := &v.Status.Nodes[m.Active[0]]
-		if place != nil && place != n || !n.Online && n.Unclean || c.Kind == model.Primitive && v.pending(m) != "" {
+		onOtherNode, nodeLost := place != nil && place != n, !n.Online && n.Unclean
+		if onOtherNode || nodeLost || c.Kind == model.Primitive && v.pending(m) != "" {
 			return nil
 		}
 		place = n
@@ -271,8 +274,8 @@ func (v *View) summaryNode(c *status.Resource) *status.Node {
 	return place
 }
 
-// unusual reports whether an instance, or a part of it, is failed, unmanaged or orphaned.
-func (v *View) unusual(c *status.Resource) bool {
+// needsOwnLine reports whether an instance, or a part of it, is failed, unmanaged or orphaned.
+func (v *View) needsOwnLine(c *status.Resource) bool {
 	return slices.ContainsFunc(v.primitives(c), func(id status.ResID) bool {
 		m := &v.Status.Resources[id]
 		return m.Orphan || m.Failed || !m.Managed
@@ -296,23 +299,17 @@ func (v *View) instanceRole(c *status.Resource) status.Role {
 	return role
 }
 
-func (v *View) sorted(nodes []*status.Node) string {
-	rank := v.rank()
+func (v *View) nodeNameList(nodes []*status.Node) string {
+	rank := make([]int, len(v.Status.Nodes))
+	for i, id := range v.Status.NodesByName {
+		rank[id] = i
+	}
 	slices.SortStableFunc(nodes, func(a, b *status.Node) int { return rank[a.Index] - rank[b.Index] })
 	names := make([]string, len(nodes))
 	for i, n := range nodes {
 		names[i] = n.Name
 	}
 	return bracketed(names)
-}
-
-// rank returns each node's position in the order of names.
-func (v *View) rank() []int {
-	rank := make([]int, len(v.Status.Nodes))
-	for i, id := range v.Status.NodesByName {
-		rank[id] = i
-	}
-	return rank
 }
 
 // cloneTarget is the target role of a clone, or of what it clones.
@@ -353,18 +350,18 @@ func (v *View) stoppedLists(r *status.Resource) []Line {
 	}
 	var lines []Line
 	for _, state := range slices.Sorted(maps.Keys(lists)) {
-		lines = append(lines, Line{Text: state + ": " + v.sorted(lists[state])})
+		lines = append(lines, Line{Text: state + ": " + v.nodeNameList(lists[state])})
 	}
 	return lines
 }
 
-// farm returns the cluster's web farm, or the zero value, for which no resource is spare.
+// farm returns the cluster's web farm (a service template for load-balanced web servers), or the zero value if there is none.
 func (v *View) farm() catalog.Farm {
 	farm, _ := catalog.FarmOf(v.Status)
 	return farm
 }
 
-// representative is a primitive of the clone whose history name stands for all instances.
+// representative returns the first primitive of a clone's first instance. It is used to look up facts that all instances share.
 func (v *View) representative(r *status.Resource) *status.Resource {
 	if len(r.Children) == 0 {
 		return r
@@ -372,8 +369,8 @@ func (v *View) representative(r *status.Resource) *status.Resource {
 	return &v.Status.Resources[v.primitives(&v.Status.Resources[r.Children[0]])[0]]
 }
 
-// couldRun reports whether a clone is listed as stopped on a node: on every node of a symmetric cluster, and otherwise
-// where it was once probed. A bundle's guest counts only if it is configured as a node.
+// couldRun reports whether a clone should be listed as stopped on a node without an instance. That is any node of a symmetric
+// cluster, and otherwise a node on which the clone was probed. A bundle's container counts only if it is configured as a node.
 func (v *View) couldRun(r *status.Resource, n *status.Node) bool {
 	if n.BundleOnly && !slices.ContainsFunc(v.Status.Config.Nodes, func(c model.NodeConfig) bool { return c.Name == n.Name }) {
 		return false
@@ -429,7 +426,7 @@ func (v *View) replicaInFull(rep status.Replica, parts []status.ResID, titled bo
 	return []Line{{Text: "Replica[" + strconv.Itoa(rep.Offset) + "]", Sub: sub}}
 }
 
-// replicaLine shows the service inside the container, or the container where there is none.
+// replicaLine returns the one-line state of a bundle's replica: that of the primitive in the container, or else of the container.
 func (v *View) replicaLine(rep status.Replica) Line {
 	container := &v.Status.Resources[rep.Container]
 	shown := container
@@ -443,5 +440,5 @@ func (v *View) replicaLine(rep status.Replica) Line {
 	if rep.IPAddr != "" {
 		name += " (" + rep.IPAddr + ")"
 	}
-	return v.primitiveAt(shown, name, v.soleNode(container), false)
+	return v.primitiveLine(shown, name, v.soleNode(container), false)
 }

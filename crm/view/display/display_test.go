@@ -48,7 +48,7 @@ func TestReadable(t *testing.T) {
 		time.Hour:                         "60m",
 		2 * time.Hour:                     "2h",
 	} {
-		if got := readable(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("readable(%v) = %q, want %q", d, got, want)
 		}
 	}

@@ -9,42 +9,43 @@ import (
 
 // wantsNode reports whether a node passes the filter --node, which is a node's name or a tag.
 func (v *View) wantsNode(n *status.Node) bool {
-	only := v.Options.Node
-	if only == "" {
+	filter := v.Options.Node
+	if filter == "" {
 		return true
 	}
-	tagged := v.Status.Config.Tags[only]
-	named := strings.EqualFold(n.Name, only) && n.Name == v.Status.Spelling(only)
-	return named || slices.Contains(tagged, n.ID) || slices.Contains(tagged, n.Name)
+	tagged := v.Status.Config.Tags[filter]
+	isNamed := strings.EqualFold(n.Name, filter) && n.Name == v.Status.Spelling(filter)
+	return isNamed || slices.Contains(tagged, n.ID) || slices.Contains(tagged, n.Name)
 }
 
-// wantsResource reports whether --resource names the resource, a parent or a member of it, directly or by a tag.
+// wantsResource reports whether a resource passes the filter --resource: the filter names it, a parent or a member, by ID or by
+// tag.
 func (v *View) wantsResource(r *status.Resource) bool {
-	if v.Options.Resource == "" || v.named(r) {
+	if v.Options.Resource == "" || v.matchesFilter(r) {
 		return true
 	}
 	for p := r; p.Parent != status.NoRes; {
 		p = &v.Status.Resources[p.Parent]
-		if v.named(p) {
+		if v.matchesFilter(p) {
 			return true
 		}
 	}
-	return v.partNamed(r)
+	return v.memberMatchesFilter(r)
 }
 
-func (v *View) partNamed(r *status.Resource) bool {
+func (v *View) memberMatchesFilter(r *status.Resource) bool {
 	return slices.ContainsFunc(v.parts(r), func(id status.ResID) bool {
 		c := &v.Status.Resources[id]
-		return v.named(c) || v.partNamed(c)
+		return v.matchesFilter(c) || v.memberMatchesFilter(c)
 	})
 }
 
-func (v *View) named(r *status.Resource) bool {
-	only := v.Options.Resource
-	if r.ID == only || r.BaseID == only {
+func (v *View) matchesFilter(r *status.Resource) bool {
+	filter := v.Options.Resource
+	if r.ID == filter || r.BaseID == filter {
 		return true
 	}
-	tagged := v.Status.Config.Tags[only]
+	tagged := v.Status.Config.Tags[filter]
 	return slices.Contains(tagged, r.ID) || slices.Contains(tagged, r.BaseID)
 }
 
@@ -57,5 +58,7 @@ func (v *View) replicas(bundle *status.Resource) []status.Replica {
 
 // wantedParts returns the resources of a replica that pass the filter --resource.
 func (v *View) wantedParts(bundle *status.Resource, rep status.Replica) []status.ResID {
-	return slices.DeleteFunc(replicaParts(rep), func(id status.ResID) bool { return !v.named(bundle) && !v.wantsResource(&v.Status.Resources[id]) })
+	return slices.DeleteFunc(replicaParts(rep), func(id status.ResID) bool {
+		return !v.matchesFilter(bundle) && !v.wantsResource(&v.Status.Resources[id])
+	})
 }

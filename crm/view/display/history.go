@@ -115,7 +115,8 @@ func (v *View) history(n *status.Node, ev *status.Evaluator) []resourceHistory {
 	return all
 }
 
-// historyResource finds the resource of a history entry. Of an anonymous clone, it prefers the instance on that node.
+// historyResource finds the resource of a history entry. The instances of an anonymous clone share one ID, so it prefers the one
+// on n.
 func (v *View) historyResource(n *status.Node, id string) *status.Resource {
 	for _, r := range n.Active {
 		if res := &v.Status.Resources[r]; res.HistoryName() == id || res.ID == id {
@@ -150,7 +151,7 @@ func (v *View) reportingNodes() []*status.Node {
 	return nodes
 }
 
-// operations returns the section of crm_mon -o, or that of -f, which has only fail counts.
+// operations returns the section with the operation history (crm_mon -o), or with only the fail counts (crm_mon -f).
 func (v *View) operations() Section {
 	full := v.shows(ShowOperations)
 	s := Section{Title: "Migration Summary"}
@@ -241,9 +242,9 @@ func (v *View) failureText(op operation) string {
 	text := resource + " "
 	switch {
 	case interval > 0:
-		text += readable(interval) + "-interval "
+		text += formatDuration(interval) + "-interval "
 	case task == string(resources.ActionMonitor):
-		task = op.Task // probe
+		task = op.Task // a monitor without an interval is shown as "probe"
 	}
 	text += task + " on " + op.Node
 	if op.Status == resources.StatusDone {
@@ -258,7 +259,7 @@ func (v *View) failureText(op operation) string {
 		text += " at " + v.asctime(op.Changed)
 	}
 	if ms, err := strconv.ParseInt(op.Exec, 10, 64); err == nil && ms > 0 {
-		text += " after " + readable(time.Duration(ms)*time.Millisecond)
+		text += " after " + formatDuration(time.Duration(ms)*time.Millisecond)
 	}
 	return text
 }
@@ -280,8 +281,8 @@ func (v *View) failureInFull(op operation) string {
 	return text
 }
 
-// readable formats a duration as the tools do: "3ms", "1.500s", "1m5s", "1d2h". Exactly one minute is "60s".
-func readable(d time.Duration) string {
+// formatDuration formats a duration as the tools do: "3ms", "1.500s", "1m5s", "1d2h". Exactly one minute is "60s".
+func formatDuration(d time.Duration) string {
 	var b strings.Builder
 	for _, unit := range []struct {
 		size time.Duration

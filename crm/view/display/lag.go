@@ -7,10 +7,10 @@ import (
 	"systole/crm/status"
 )
 
-// Lag is how far a database replica is behind its primary, as its last monitor has published it.
+// Lag is how far a database replica is behind its primary. The agent's monitor publishes it in the node attribute RESOURCE-lag.
 type Lag struct {
 	Resource, Node string
-	Seconds        *int // nil while it does not replicate
+	Seconds        *int // nil if the replica is not replicating
 }
 
 // String returns a phrase such as "3 s behind".

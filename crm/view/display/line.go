@@ -7,7 +7,7 @@ import (
 )
 
 // OneLine makes a text safe for a terminal: control characters, line breaks and bidirectional overrides become "?".
-func OneLine(text string) string { return harmless(strings.ReplaceAll(text, "\t", " "), "") }
+func OneLine(text string) string { return sanitize(strings.ReplaceAll(text, "\t", " "), "") }
 
 // Folded is [OneLine] for the output of an agent or a server. Each run of blanks and control characters becomes one blank.
 func Folded(text string) string {
@@ -15,15 +15,15 @@ func Folded(text string) string {
 }
 
 // Lines is [OneLine] for a text that is laid out already: its line feeds and tabs stay.
-func Lines(text string) string { return harmless(text, "\n\t") }
+func Lines(text string) string { return sanitize(text, "\n\t") }
 
-// String is the text of the line, made harmless as by [OneLine], except for the tabs between its columns.
-func (l Line) String() string { return harmless(l.Text, "\t") }
+// String returns the text of the line, sanitized as by [OneLine], except that the tabs between its columns stay.
+func (l Line) String() string { return sanitize(l.Text, "\t") }
 
-func harmless(text, keep string) string {
+func sanitize(text, keep string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
-		case r >= ' ' && r <= '~', strings.ContainsRune(keep, r), r == '\u200c', r == '\u200d': // the last two are part of spelling
+		case r >= ' ' && r <= '~', strings.ContainsRune(keep, r), r == '\u200c', r == '\u200d': // some languages are spelt with these zero-width joiners
 			return r
 		case r == utf8.RuneError, unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp):
 			return '?'

@@ -49,8 +49,8 @@ func membership(n *status.Node) string {
 	return "OFFLINE"
 }
 
-// health is green, yellow or red by the worst of the node's #health attributes, which are these words
-// or scores (Pacemaker Explained, "Tracking Node Health"). Without a strategy every node is green.
+// health returns green, yellow or red: the worst of the node's #health attributes, whose values are these words or scores.
+// Without a node-health-strategy, every node is green.
 func (v *View) health(n *status.Node) string { return health(v.Status.Options.All, n) }
 
 // Unhealthy reports whether a node's health attributes keep resources off it.
@@ -66,11 +66,11 @@ func Unhealthy(s *status.Status, n *status.Node) bool {
 	}
 }
 
-func health(o map[string]string, n *status.Node) string {
-	if s := o["node-health-strategy"]; s == "" || s == "none" {
+func health(clusterOptions map[string]string, n *status.Node) string {
+	if s := clusterOptions["node-health-strategy"]; s == "" || s == "none" {
 		return "green"
 	}
-	red, yellow, green := score.ParseOr(o["node-health-red"], score.MinusInfinity), score.ParseOr(o["node-health-yellow"], 0), score.ParseOr(o["node-health-green"], 0)
+	red, yellow, green := score.ParseOr(clusterOptions["node-health-red"], score.MinusInfinity), score.ParseOr(clusterOptions["node-health-yellow"], 0), score.ParseOr(clusterOptions["node-health-green"], 0)
 	worst := "green"
 	for name, value := range n.Attributes {
 		if !strings.HasPrefix(name, "#health") {
@@ -99,7 +99,7 @@ func (v *View) nodeKind(n *status.Node) string {
 	return "Node"
 }
 
-// nodeName is the name as shown: with detail also the id, and for a guest where it runs.
+// nodeName returns a node's display name. With --show-detail it adds the node's ID or, for a guest node, its host.
 func (v *View) nodeName(n *status.Node) string {
 	if !v.Options.Detail {
 		return n.Name
@@ -190,15 +190,15 @@ func nodeClass(n *status.Node) string {
 	return "online"
 }
 
-// oldestFeature is shown for a node that announces no feature set, because that attribute came with 3.15.1 (Pacemaker 2.1.5).
-const oldestFeature = "<3.15.1"
+// oldestFeatureSet is shown for a node that reports no feature set: nodes report it only since feature set 3.15.1.
+const oldestFeatureSet = "<3.15.1"
 
 func feature(n *status.Node) string {
 	switch {
 	case n.Kind != status.Member || !n.Online:
 		return ""
 	case n.Feature == "":
-		return oldestFeature
+		return oldestFeatureSet
 	}
 	return n.Feature
 }
@@ -248,7 +248,7 @@ func (v *View) onNode(n *status.Node) []Line {
 		if r.RemoteConnection && r.Internal && !v.Options.Detail {
 			continue // a bundle's connection: crm_mon shows it as the guest node
 		}
-		lines = append(lines, v.primitiveLine(r, v.name(r), placedHere))
+		lines = append(lines, v.primitiveLine(r, v.name(r), nil, false))
 	}
 	return lines
 }

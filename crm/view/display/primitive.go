@@ -13,14 +13,6 @@ import (
 
 // This file renders crm_mon's line for one primitive, such as "ip (ocf:systole:IPaddr2): Started a (unmanaged)".
 
-// placement says which node a primitive's line names.
-type placement uint8
-
-const (
-	placedWhere placement = iota // the node or nodes it is active on
-	placedHere                   // none, because the line is listed below its node
-)
-
 // name returns a resource's display name. Primitives in anonymous clones lose their instance number; groups keep it.
 func (v *View) name(r *status.Resource) string {
 	if r.Kind == model.Primitive && !v.unique(r) {
@@ -29,7 +21,7 @@ func (v *View) name(r *status.Resource) string {
 	return r.ID
 }
 
-// unique reports whether instances of a resource are told apart by number.
+// unique reports whether a resource's ID is shown in full: it is not cloned, or its clone is globally-unique.
 func (v *View) unique(r *status.Resource) bool {
 	c := v.clone(r)
 	return c == nil || c.Unique
@@ -46,15 +38,7 @@ func (v *View) clone(r *status.Resource) *status.Resource {
 	return nil
 }
 
-func (v *View) primitiveLine(r *status.Resource, name string, where placement) Line {
-	var node *status.Node
-	if where == placedWhere {
-		node = v.soleNode(r)
-	}
-	return v.primitiveAt(r, name, node, where == placedWhere && len(r.Active) > 1)
-}
-
-// soleNode is the one node a primitive is active on, or locked to; nil if several or none.
+// soleNode returns the one node on which a primitive is active, locked (shutdown-lock) or starting, or nil for several or none.
 func (v *View) soleNode(r *status.Resource) *status.Node {
 	switch {
 	case len(r.Active) == 1:
@@ -67,8 +51,9 @@ func (v *View) soleNode(r *status.Resource) *status.Node {
 	return nil
 }
 
-// primitiveAt makes the line "NAME\t(AGENT):\t STATE NODE (flags) [ nodes ]".
-func (v *View) primitiveAt(r *status.Resource, name string, node *status.Node, list bool) Line {
+// primitiveLine returns the line "NAME\t(AGENT):\t STATE NODE (flags) [ nodes ]". node may be nil. listNodes adds all active
+// nodes.
+func (v *View) primitiveLine(r *status.Resource, name string, node *status.Node, listNodes bool) Line {
 	var b strings.Builder
 	b.WriteString(name + "\t(" + agent(r) + "):\t")
 	if r.Orphan {
@@ -84,7 +69,7 @@ func (v *View) primitiveAt(r *status.Resource, name string, node *status.Node, l
 	if r.Progress != "" && v.pending(r) != "" {
 		b.WriteString(" (" + r.Progress + ")")
 	}
-	if list {
+	if listNodes {
 		b.WriteString(" " + bracketed(v.names(r.Active)))
 	}
 	return Line{Text: b.String(), Class: v.class(r)}
@@ -98,8 +83,7 @@ func agent(r *status.Resource) string {
 	return resources.AgentID{Class: resources.Class(r.Config.Class), Provider: r.Config.Provider, Type: r.Config.Type}.String()
 }
 
-// stateWords is the state with a space before each word: " Started", " FAILED Promoted",
-// " Stopped (not installed) ".
+// stateWords returns a primitive's state with a leading space, such as " Started" or " FAILED Promoted".
 func (v *View) stateWords(r *status.Resource, node *status.Node) string {
 	switch {
 	case r.Failed && r.Role == status.RolePromoted:
@@ -116,7 +100,7 @@ func (v *View) stateWords(r *status.Resource, node *status.Node) string {
 	return state
 }
 
-// roleWord is the role, or what is being done about it ("Starting").
+// roleWord returns a primitive's role or, while an operation is changing the role, a word such as "Starting".
 func (v *View) roleWord(r *status.Resource) string {
 	if word := pendingWords[resources.Action(v.pending(r))]; word != "" {
 		return word
@@ -160,7 +144,7 @@ func targetRole(r *status.Resource) status.Role {
 // failedProbe returns the result of a probe that found the resource unavailable on a node (on any for nil), or "".
 func (v *View) failedProbe(r *status.Resource, node *status.Node) string {
 	if v.Options.Dialect == Dialect215 {
-		return "" // shown only since 2.1.7
+		return "" // Pacemaker shows this only since 2.1.7
 	}
 	for _, f := range v.Status.Failures {
 		if f.Res == status.NoRes || node != nil && f.Node != node.Index {
@@ -236,7 +220,7 @@ func (v *View) names(ids []status.NodeID) []string {
 	return names
 }
 
-// codeText is the name of a return code as each version of the tools writes it.
+// codeText returns the text for an OCF exit code, capitalised as in the Pacemaker version that is reproduced.
 func (v *View) codeText(c resources.Code) string {
 	text, ok := codeTexts[c]
 	if !ok {
@@ -257,7 +241,8 @@ var codeTexts = map[resources.Code]string{
 	resources.DegradedPromoted: "promoted (degraded)",
 }
 
-// briefKind is the place of a summary of crm_mon --brief, which decides its format.
+// briefKind says where a summary of crm_mon --brief appears: at the top level, in a group, or under a node. That decides its
+// format.
 type briefKind uint8
 
 const (
@@ -266,8 +251,8 @@ const (
 	briefOnNode
 )
 
-// brief counts primitives by agent and node: "2/5\t(ocf:pacemaker:Dummy):\tActive alpha".
-// The total is shown where inactive ones are wanted, and always within a group.
+// brief counts primitives by agent and node: "2/5\t(ocf:pacemaker:Dummy):\tActive alpha". The total (5) is shown within a group,
+// and at the top level with --inactive.
 func (v *View) brief(rs []*status.Resource, kind briefKind) []Line {
 	total := map[string]int{}
 	active := map[string]map[string]int{} // agent → node → count

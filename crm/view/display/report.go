@@ -2,7 +2,7 @@
 // and XML of crm_mon and crm_simulate, made from the values of package status.
 //
 // It is pure: it reads no clock and no environment, and writes to the io.Writer it is
-// given. [Text], [HTML] and [XML] render the same [View]; [Board] is it as a value, for
+// given. [Text], [HTML] and [XML] render the same [View]. [Board] holds the same facts as data, for
 // JSON and live displays. [Simulation] adds what crm_simulate prints around it.
 package display
 
@@ -29,18 +29,14 @@ type Section struct {
 	Plain bool
 }
 
-// writeSections writes sections as text, one blank line between them, each indented by
-// two spaces times depth; below depth 0 the titles are bullets themselves.
-func writeSections(w io.Writer, depth int, sections ...Section) error {
+// writeSections writes sections as text, with a blank line between them.
+func writeSections(w io.Writer, sections ...Section) error {
 	b := bufio.NewWriter(w)
 	for i, s := range sections {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
 		if s.Title != "" {
-			if depth > 0 {
-				b.WriteString(strings.Repeat("  ", depth) + "* ")
-			}
 			b.WriteString(s.Title + ":\n")
 		}
 		for _, l := range s.Lines {
@@ -48,7 +44,7 @@ func writeSections(w io.Writer, depth int, sections ...Section) error {
 				b.WriteString(l.String() + "\n")
 				continue
 			}
-			writeLine(b, depth+1, l)
+			writeLine(b, 1, l)
 		}
 	}
 	return b.Flush()

@@ -27,13 +27,13 @@ func (v *View) Text(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return writeSections(w, 0, v.sections()...)
+	return writeSections(w, v.sections()...)
 }
 
 // HTML writes the view as one page.
 func (v *View) HTML(w io.Writer, p Page) error { return writeHTML(w, p, v.sections()...) }
 
-// sections returns the selected sections of the view, without most empty ones.
+// sections returns the sections that the options select. Empty ones are left out, except where crm_mon prints their title.
 func (v *View) sections() []Section {
 	var all []Section
 	add := func(s Section) {
@@ -135,12 +135,12 @@ func (v *View) nodeAttributes() Section {
 		line := Line{Text: "Node: " + v.nodeName(n) + ":"}
 		for _, a := range v.attributes(n) {
 			text := fmt.Sprintf("%-32s\t: %-10s", a.Name, a.Value)
-			if have, _ := strconv.Atoi(a.Value); a.Expected != "" {
-				if want, _ := strconv.Atoi(a.Expected); have <= 0 {
-					text += "\t: Connectivity is lost"
-				} else if have < want {
-					text += "\t: Connectivity is degraded (Expected=" + a.Expected + ")"
-				}
+			have, _ := strconv.Atoi(a.Value)
+			want, _ := strconv.Atoi(a.Expected)
+			if a.Expected != "" && have <= 0 {
+				text += "\t: Connectivity is lost"
+			} else if a.Expected != "" && have < want {
+				text += "\t: Connectivity is degraded (Expected=" + a.Expected + ")"
 			}
 			line.Sub = append(line.Sub, Line{Text: text})
 		}
@@ -179,9 +179,9 @@ func (v *View) lastGranted(t status.Ticket) (string, bool) {
 
 // OneLine returns the output of crm_mon -s, for monitoring programs. ok is true if there is a DC and all nodes are online.
 func (v *View) OneLine() (text string, ok bool) {
-	var wrong []string
+	var warnings []string
 	if v.dcNode() == nil {
-		wrong = append(wrong, "No DC")
+		warnings = append(warnings, "No DC")
 	}
 	online, standby, maintenance := 0, 0, 0
 	for _, id := range v.Status.NodesByName {
@@ -194,11 +194,11 @@ func (v *View) OneLine() (text string, ok bool) {
 		case n.Online:
 			online++
 		default:
-			wrong = append(wrong, "offline node: "+n.Name)
+			warnings = append(warnings, "offline node: "+n.Name)
 		}
 	}
-	if len(wrong) > 0 {
-		return "CLUSTER WARN: " + strings.Join(wrong, " "), false
+	if len(warnings) > 0 {
+		return "CLUSTER WARN: " + strings.Join(warnings, " "), false
 	}
 	text = "CLUSTER OK: " + count(online, "node") + " online, "
 	if standby > 0 {
@@ -228,19 +228,20 @@ func (v *View) fencingSections() []Section {
 	return all
 }
 
-// fencing lists the events in these states. Unless FencingFull is set, it shows only the latest of equal finished events.
+// fencing lists the events in these states. Finished events with the same target, action and state appear once, unless
+// FencingFull.
 func (v *View) fencing(title string, states ...FenceState) Section {
 	s := Section{Title: title}
-	type once struct {
+	type eventKey struct {
 		target, action string
 		state          FenceState
 	}
-	seen := map[once]int{}
+	seen := map[eventKey]int{}
 	for _, e := range v.Fencing {
 		if !slices.Contains(states, e.State) {
 			continue
 		}
-		k := once{e.Target, e.Action, e.State}
+		k := eventKey{e.Target, e.Action, e.State}
 		seen[k]++
 		if seen[k] > 1 && !v.Options.FencingFull && e.State != FencePending {
 			continue

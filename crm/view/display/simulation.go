@@ -33,8 +33,7 @@ type Simulation struct {
 	After    *View
 	// Problem is why the plan cannot be carried out; the XML ends with it.
 	Problem error
-	// Quiet leaves out everything but scores and utilization; Plain prints no
-	// headings and bullets (crm_simulate does so with -s or -U).
+	// Quiet leaves out everything but scores and utilization. Plain omits headings and bullets, as with -s or -U.
 	Quiet, Plain bool
 }
 
@@ -198,31 +197,31 @@ func (s *Simulation) recordsTitle() string {
 
 // eachRecord passes the requested scores and capacities to the callbacks, in the scheduler's order: a resource's use of
 // a node's capacity follows its scores.
-func (s *Simulation) eachRecord(capacity func(scheduler.CapacityRecord), record func(scheduler.ScoreRecord)) {
+func (s *Simulation) eachRecord(onCapacity func(scheduler.CapacityRecord), onScore func(scheduler.ScoreRecord)) {
 	p := s.Plan.Placement
-	var taken []scheduler.CapacityRecord
+	var remaining []scheduler.CapacityRecord
 	if s.Utilization {
-		taken = p.Capacities
+		remaining = p.Capacities
 	}
-	before := func(stop func(scheduler.CapacityRecord) bool) {
-		for len(taken) > 0 && !stop(taken[0]) {
-			capacity(taken[0])
-			taken = taken[1:]
+	emitCapacitiesUntil := func(stop func(scheduler.CapacityRecord) bool) {
+		for len(remaining) > 0 && !stop(remaining[0]) {
+			onCapacity(remaining[0])
+			remaining = remaining[1:]
 		}
 	}
-	before(func(c scheduler.CapacityRecord) bool { return c.Resource != status.NoRes })
+	emitCapacitiesUntil(func(c scheduler.CapacityRecord) bool { return c.Resource != status.NoRes })
 	if s.Scores {
 		scores := p.Scores()
 		for i, r := range scores {
-			record(r)
+			onScore(r)
 			hasMoreScores := i+1 < len(scores) && scores[i+1].Stage == primitiveStage && scores[i+1].Resource == r.Resource
 			if r.Stage != primitiveStage || hasMoreScores {
 				continue
 			}
-			before(func(c scheduler.CapacityRecord) bool { return c.Resource != r.Resource })
+			emitCapacitiesUntil(func(c scheduler.CapacityRecord) bool { return c.Resource != r.Resource })
 		}
 	}
-	before(func(scheduler.CapacityRecord) bool { return false })
+	emitCapacitiesUntil(func(scheduler.CapacityRecord) bool { return false })
 }
 
 // primitiveStage is the stage after whose last score a primitive is assigned.
@@ -262,8 +261,8 @@ func eventLines(notes []simulate.Note) []Line {
 // onNode reports whether a change is an action on a node: "Fence (reboot)" or "Shutdown".
 func onNode(c scheduler.Change) bool { return c.Resource == status.NoRes }
 
-// asPrinted adjusts a change to Pacemaker's output, in which a start that waits in vain has no mark. Only the
-// exit status shows that it never happens.
+// asPrinted hides that a start is blocked by a failed, unmanaged resource, because Pacemaker's crm_simulate prints it like any
+// other start. Only the exit status shows that the start never happens.
 func asPrinted(c scheduler.Change) scheduler.Change {
 	if c.Awaits != "" {
 		c.Reason, c.Blocked = "", false
@@ -273,15 +272,15 @@ func asPrinted(c scheduler.Change) scheduler.Change {
 
 // changeLines are the planned actions in columns: verb, resource, place, reason.
 func changeLines(changes []scheduler.Change) []Line {
-	name, detail := 5, 5
+	nameWidth, detailWidth := 5, 5
 	for _, c := range changes {
 		if onNode(c) {
 			continue
 		}
-		if len(c.Subject) > name {
-			name = len(c.Subject) + 2
+		if len(c.Subject) > nameWidth { // not a true maximum, but the columns must match Pacemaker's
+			nameWidth = len(c.Subject) + 2
 		}
-		detail = max(detail, len(c.Detail))
+		detailWidth = max(detailWidth, len(c.Detail))
 	}
 	lines := make([]Line, 0, len(changes))
 	for _, c := range changes {
@@ -294,7 +293,7 @@ func changeLines(changes []scheduler.Change) []Line {
 			lines = append(lines, Line{Text: text})
 			continue
 		}
-		text := fmt.Sprintf("%-10s %-*s ( %*s )", c.Verb, name+2, c.Subject, detail, c.Detail)
+		text := fmt.Sprintf("%-10s %-*s ( %*s )", c.Verb, nameWidth+2, c.Subject, detailWidth, c.Detail)
 		switch {
 		case c.Reason != "" && c.Blocked:
 			text += "  due to " + c.Reason + " (blocked)"
@@ -392,21 +391,20 @@ func scoreElement(st *status.Status, r scheduler.ScoreRecord) *cib.Element {
 	return e
 }
 
-// changeElement is one planned action. Where the detail names two places, they are the
-// source and the destination.
+// changeElement returns the XML of one planned change. It parses c.Detail, which is a place, or "SOURCE -> DESTINATION".
 func changeElement(c scheduler.Change) *cib.Element {
 	c = asPrinted(c)
 	if onNode(c) {
 		node, _, _ := strings.Cut(c.Subject, " ")
 		return element("node_action", "task", c.Verb, "node", node, "reason", c.Reason)
 	}
-	from, to, two := strings.Cut(c.Detail, " -> ")
+	from, to, hasDestination := strings.Cut(c.Detail, " -> ")
 	first, second := parsePlace(from), parsePlace(to)
 	e := cib.New("rsc_action", "action", strings.ToLower(c.Verb), "resource", c.Subject)
 	switch {
-	case !two && (c.Verb == "Restart" || c.Verb == "Reload" || c.Verb == "Re-promote"):
+	case !hasDestination && (c.Verb == "Restart" || c.Verb == "Reload" || c.Verb == "Re-promote"):
 		e = with(e, "role", first.role, "source", first.node)
-	case !two:
+	case !hasDestination:
 		e = with(e, "role", first.role, "node", first.node)
 	case first.node == "" && first.role == status.RoleStopped.String():
 		e = with(e, "role", first.role, "next-role", second.role, "dest", second.node)

@@ -15,8 +15,7 @@ import (
 
 // This file renders the section "Cluster Summary" of crm_mon, and the warnings below it.
 
-// instances counts the resource instances: every primitive, those that bundles imply
-// included, and orphans that are active.
+// instances counts all primitives, including clone instances, the implicit ones of bundles, and orphans that are still active.
 func (v *View) instances() int {
 	n := 0
 	for i := range v.Status.Resources {
@@ -135,7 +134,7 @@ func (v *View) mixedVersion() bool {
 	return false
 }
 
-// lastChange says when the CIB was changed, by whom, with what and where.
+// lastChange returns the time of the last CIB change, with the user, program and node that made it.
 func (v *View) lastChange() string {
 	text := v.Status.Source.Get("cib-last-written")
 	for _, part := range []struct{ word, attr string }{{"by", "update-user"}, {"via", "update-client"}, {"on", "update-origin"}} {
@@ -148,13 +147,14 @@ func (v *View) lastChange() string {
 
 func (v *View) clusterOptions() []string {
 	o := v.Status.Options
-	texts := []string{"Nodes that fail are not fenced", "Resources run only where a constraint allows them to", "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
+	fencing, placement := "Nodes that fail are not fenced", "Resources run only where a constraint allows them to"
 	if o.Fencing {
-		texts[0] = "Nodes that fail are fenced"
+		fencing = "Nodes that fail are fenced"
 	}
 	if o.Symmetric {
-		texts[1] = "Resources may run on every node"
+		placement = "Resources may run on every node"
 	}
+	texts := []string{fencing, placement, "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
 	if o.Maintenance {
 		texts = append(texts, "Maintenance: nothing is started, stopped or recovered")
 	}

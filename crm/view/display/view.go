@@ -54,7 +54,7 @@ var SectionNames = map[string]Show{
 	"stack": ShowStack, "summary": ShowSummary, "tickets": ShowTickets, "times": ShowTimes,
 }
 
-// DefaultText and DefaultXML are the sections shown unless somebody chooses.
+// DefaultText and DefaultXML are the sections that are shown without --include and --exclude.
 const (
 	DefaultText = ShowStack | ShowDC | ShowTimes | ShowCounts | ShowMaintMode | ShowNodes | ShowResources | ShowFailures | ShowFencingFailed
 	DefaultXML  = ShowAll
@@ -93,19 +93,20 @@ type View struct {
 	Daemon string
 	// Heading, if set, begins the text, in place of the line about pacemakerd.
 	Heading string
-	// Danger is a sentence about the cluster as a whole that every text shows, "" for none.
+	// Danger is a warning that no fencing protects the data of some services, or "".
 	Danger string
-	// Failover is the forecast in one line, for people.
+	// Failover says in one line what would happen if a node were lost. It is not part of the XML.
 	Failover string
-	// Lags are those of the database replicas, for people.
+	// Lags says how far each database replica is behind its primary. It is not part of the XML.
 	Lags []Lag
-	// Pair is the state of a cluster of two with its sentence, "" for any other. Only texts for people show it.
+	// Pair describes the state of a two-node cluster, and is "" for any other. It is not part of the XML.
 	Pair string
-	// Services says where the virtual IPs and the units run, for people.
+	// Services says where the virtual IPs and the systemd units run. It is not part of the XML.
 	Services string
-	// Farm says who does what in a web farm, for people. With it, a clone is not shown as stopped where it has no use.
+	// Farm lists the roles of the nodes in a web farm. If it is set, clones are not shown as stopped on nodes that do not need
+	// them.
 	Farm string
-	// Drill is the outcome of the last drill, "" if there has been none.
+	// Drill is the outcome of the last failover drill, or "" if there has been none.
 	Drill string
 	// Version is the DC's version, for a CIB without dc-version.
 	Version string
@@ -138,7 +139,7 @@ func (v *View) location() *time.Location { return cmp.Or(v.Options.Location, tim
 // asctime is C's asctime without its newline, as the tools print times.
 func (v *View) asctime(t time.Time) string { return t.In(v.location()).Format(time.ANSIC) }
 
-// isotime is the form used in XML attributes of the newer kind.
+// isotime formats a time as ISO 8601 with a space before the time, as Pacemaker's newer outputs do.
 func (v *View) isotime(t time.Time) string {
 	t = t.In(v.location())
 	if _, offset := t.Zone(); offset == 0 {

@@ -20,9 +20,9 @@ import (
 type Root struct {
 	// Old wraps the view in crm_mon (crm_mon -X) instead of pacemaker-result.
 	Old bool
-	// Request is the command line, as the newer root repeats it.
+	// Request is the command line, which pacemaker-result repeats.
 	Request string
-	// Version is what the old root reports of the program.
+	// Version is the program version that the crm_mon element reports.
 	Version string
 }
 
@@ -106,17 +106,9 @@ func (v *View) Elements() []*cib.Element {
 }
 
 // element makes an element from name/value pairs and leaves out pairs without a value.
-func element(tag string, pairs ...string) *cib.Element {
-	var kept []string
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			kept = append(kept, pairs[i], pairs[i+1])
-		}
-	}
-	return cib.New(tag, kept...)
-}
+func element(tag string, pairs ...string) *cib.Element { return with(cib.New(tag), pairs...) }
 
-func yesno(b bool) string { return strconv.FormatBool(b) }
+func formatBool(b bool) string { return strconv.FormatBool(b) }
 
 func (v *View) summaryElement() *cib.Element {
 	e := cib.New("summary")
@@ -140,11 +132,11 @@ func (v *View) summaryElement() *cib.Element {
 	if v.shows(ShowOptions) {
 		o := v.Status.Options
 		e = e.Append(cib.New("cluster_options",
-			"stonith-enabled", yesno(o.Fencing),
-			"symmetric-cluster", yesno(o.Symmetric),
+			"stonith-enabled", formatBool(o.Fencing),
+			"symmetric-cluster", formatBool(o.Symmetric),
 			"no-quorum-policy", quorumPolicyNames[o.NoQuorum],
-			"maintenance-mode", yesno(o.Maintenance),
-			"stop-all-resources", yesno(o.StopAll),
+			"maintenance-mode", formatBool(o.Maintenance),
+			"stop-all-resources", formatBool(o.StopAll),
 			"stonith-timeout-ms", strconv.FormatInt(fencingTimeout(o), 10),
 			"priority-fencing-delay-ms", strconv.FormatInt(status.WholeSeconds(o.Span("priority-fencing-delay")).Milliseconds(), 10)))
 	}
@@ -169,7 +161,7 @@ func (v *View) dcElement() *cib.Element {
 		return cib.New("current_dc", "present", "false")
 	}
 	return cib.New("current_dc", "present", "true", "version", v.dcVersion(), "name", n.Name, "id", n.ID,
-		"with_quorum", yesno(v.Status.Quorum), "mixed_version", yesno(v.mixedVersion()))
+		"with_quorum", formatBool(v.Status.Quorum), "mixed_version", formatBool(v.mixedVersion()))
 }
 
 func (v *View) nodesElement() *cib.Element {
@@ -191,10 +183,10 @@ func (v *View) nodesElement() *cib.Element {
 			container = c.ID
 		}
 		e := element("node", "name", n.Name, "id", n.ID,
-			"online", yesno(n.Online), "standby", yesno(n.Standby), "standby_onfail", yesno(n.StandbyOnFail),
-			"maintenance", yesno(n.Maintenance), "pending", yesno(n.Pending), "unclean", yesno(n.Unclean),
-			"health", v.health(n), "feature_set", feature(n), "shutdown", yesno(n.Shutdown),
-			"expected_up", yesno(n.Expected), "is_dc", yesno(n.IsDC),
+			"online", formatBool(n.Online), "standby", formatBool(n.Standby), "standby_onfail", formatBool(n.StandbyOnFail),
+			"maintenance", formatBool(n.Maintenance), "pending", formatBool(n.Pending), "unclean", formatBool(n.Unclean),
+			"health", v.health(n), "feature_set", feature(n), "shutdown", formatBool(n.Shutdown),
+			"expected_up", formatBool(n.Expected), "is_dc", formatBool(n.IsDC),
 			"resources_running", strconv.Itoa(len(n.Active)), "type", kind, "id_as_resource", container)
 		if v.Options.GroupByNode {
 			var here []*cib.Element
@@ -215,11 +207,12 @@ func (v *View) resourcesElement() *cib.Element {
 	for _, id := range v.Status.Roots {
 		r := &v.Status.Resources[id]
 		switch {
-		case !v.wantsResource(r), v.implied(r), r.Orphan && !v.fullyActive(r),
-			v.Options.GroupByNode && (v.fullyActive(r) || !v.Options.Inactive), !v.Options.Inactive && !v.partlyActive(r), v.onOtherNodes(r):
-			continue
+		case !v.wantsResource(r), v.isGuestConnection(r), r.Orphan && !v.fullyActive(r): // never listed
+		case v.Options.GroupByNode && (v.fullyActive(r) || !v.Options.Inactive): // listed under its node, if at all
+		case !v.Options.Inactive && !v.partlyActive(r), v.onOtherNodes(r): // filtered out
+		default:
+			all = append(all, v.resourceElement(r))
 		}
-		all = append(all, v.resourceElement(r))
 	}
 	return cib.New("resources").WithChildren(all...)
 }
@@ -228,20 +221,20 @@ func (v *View) resourceElement(r *status.Resource) *cib.Element {
 	switch r.Kind {
 	case model.Group:
 		e := cib.New("group", "id", r.ID, "number_resources", strconv.Itoa(len(r.Children)),
-			"managed", yesno(r.Managed), "disabled", yesno(v.disabled(r)))
+			"managed", formatBool(r.Managed), "disabled", formatBool(v.disabled(r)))
 		return e.Append(v.childElements(r)...)
 	case model.Clone:
-		e := element("clone", "id", r.ID, "multi_state", yesno(r.Promotable), "unique", yesno(r.Unique),
-			"managed", yesno(r.Managed), "disabled", yesno(v.disabled(r)), "failed", yesno(r.Failed),
-			"failure_ignored", yesno(r.FailureIgnored), "target_role", r.Meta["target-role"])
+		e := element("clone", "id", r.ID, "multi_state", formatBool(r.Promotable), "unique", formatBool(r.Unique),
+			"managed", formatBool(r.Managed), "disabled", formatBool(v.disabled(r)), "failed", formatBool(r.Failed),
+			"failure_ignored", formatBool(r.FailureIgnored), "target_role", r.Meta["target-role"])
 		return e.Append(v.childElements(r)...)
 	case model.Bundle:
 		return v.bundleElement(r)
 	}
 	e := element("resource", "id", v.name(r), "resource_agent", agent(r), "role", v.roleWord(r),
-		"target_role", r.Meta["target-role"], "active", yesno(v.fullyActive(r)), "orphaned", yesno(r.Orphan),
-		"blocked", yesno(r.Blocked), "managed", yesno(r.Managed), "failed", yesno(r.Failed),
-		"failure_ignored", yesno(r.FailureIgnored), "nodes_running_on", strconv.Itoa(len(r.Active)))
+		"target_role", r.Meta["target-role"], "active", formatBool(v.fullyActive(r)), "orphaned", formatBool(r.Orphan),
+		"blocked", formatBool(r.Blocked), "managed", formatBool(r.Managed), "failed", formatBool(r.Failed),
+		"failure_ignored", formatBool(r.FailureIgnored), "nodes_running_on", strconv.Itoa(len(r.Active)))
 	if v.pending(r) == string(resources.ActionMonitor) {
 		e = e.With("pending", "Monitoring")
 	}
@@ -250,7 +243,7 @@ func (v *View) resourceElement(r *status.Resource) *cib.Element {
 	}
 	for _, id := range r.Active {
 		n := &v.Status.Nodes[id]
-		e = e.Append(cib.New("node", "name", n.Name, "id", n.ID, "cached", yesno(n.Online)))
+		e = e.Append(cib.New("node", "name", n.Name, "id", n.ID, "cached", formatBool(n.Online)))
 	}
 	return e
 }
@@ -270,8 +263,8 @@ func (v *View) bundleElement(r *status.Resource) *cib.Element {
 	if r.Config != nil && r.Config.Bundle != nil {
 		engine = r.Config.Bundle.Engine
 	}
-	e := cib.New("bundle", "id", r.ID, "type", engine, "image", r.Bundle.Image, "unique", yesno(r.Unique),
-		"managed", yesno(r.Managed), "failed", yesno(r.Failed))
+	e := cib.New("bundle", "id", r.ID, "type", engine, "image", r.Bundle.Image, "unique", formatBool(r.Unique),
+		"managed", formatBool(r.Managed), "failed", formatBool(r.Failed))
 	for _, rep := range v.replicas(r) {
 		re := cib.New("replica", "id", strconv.Itoa(rep.Offset))
 		for _, id := range v.wantedParts(r, rep) {
@@ -322,7 +315,7 @@ func (v *View) historyElement() *cib.Element {
 }
 
 func (v *View) historyOf(h resourceHistory) *cib.Element {
-	e := cib.New("resource_history", "id", h.ID, "orphan", yesno(h.Resource == nil), "migration-threshold", strconv.Itoa(int(h.Threshold)))
+	e := cib.New("resource_history", "id", h.ID, "orphan", formatBool(h.Resource == nil), "migration-threshold", strconv.Itoa(int(h.Threshold)))
 	if h.Fails > 0 {
 		e = e.With("fail-count", strconv.Itoa(int(h.Fails)))
 		if !h.LastFail.IsZero() {
@@ -381,7 +374,7 @@ func (v *View) failuresElement() *cib.Element {
 func (v *View) fencingElement() *cib.Element {
 	all := cib.New("fence_history")
 	if v.FencingUnknown {
-		return all.With("status", "102")
+		return all.With("status", "102") // the exit status for "not connected"
 	}
 	want := []Show{FencePending: ShowFencingPending, FenceDone: ShowFencingSucceeded, FenceFailed: ShowFencingFailed, FenceCancelled: ShowFencingSucceeded}
 	for _, f := range v.Fencing {
@@ -408,7 +401,7 @@ func (v *View) ticketsElement() *cib.Element {
 		if t.Granted {
 			state = "granted"
 		}
-		e := cib.New("ticket", "id", t.ID, "status", state, "standby", yesno(t.Standby))
+		e := cib.New("ticket", "id", t.ID, "status", state, "standby", formatBool(t.Standby))
 		if last, ok := v.lastGranted(t); ok {
 			e = e.With("last-granted", last)
 		}
@@ -423,7 +416,7 @@ func (v *View) bansElement() *cib.Element {
 		weight := int(b.Score)
 		all = all.Append(cib.New("ban", "id", b.ID, "resource", b.Resource, "node", b.Node.Name,
 			"weight", strconv.Itoa(max(weight, -transition.Infinity)),
-			"promoted-only", yesno(b.PromotedOnly), "master_only", yesno(b.PromotedOnly)))
+			"promoted-only", formatBool(b.PromotedOnly), "master_only", formatBool(b.PromotedOnly)))
 	}
 	return all
 }

@@ -15,12 +15,13 @@ import (
 	"systole/crm/status"
 )
 
-// reporter turns the notes of one scheduler run into the sentences of an [Answer]. This file has the per-node details.
+// reporter turns the reasons that one scheduler run has recorded into the sentences of an [Answer]. This file has the methods
+// that describe how each node was scored, and what keeps a resource from running on any node.
 type reporter struct {
 	result    *scheduler.Result
 	explainer scheduler.Explainer
 	ev        *status.Evaluator
-	// target has, by resource, the node on which it will really run.
+	// target has, by resource, the node on which the resource will run after the plan is carried out, or NoNode.
 	target []status.NodeID
 	// notes caches the scheduler's explanations.
 	notes map[status.ResID]scheduler.Explanation
@@ -28,7 +29,7 @@ type reporter struct {
 	visiting map[status.ResID]bool
 	// subject has the primitives that the user has asked about.
 	subject []status.ResID
-	// promotionWaits has the instances that hold up promotions.
+	// promotionWaits lists the clone instances that a promotion has to wait for.
 	promotionWaits []promotion.Wait
 	// index is nil until [reporter.services] is called.
 	index *catalog.Index
@@ -57,21 +58,23 @@ func (t *reporter) account(e scheduler.Explanation, onlyNode string) Account {
 	for _, c := range t.result.Plan.Changes {
 		if c.Resource == rsc.Index {
 			text := changeText(c)
-			if first := t.rootCause(c); first != "" {
-				text += "; " + first
+			if cause := t.rootCause(c); cause != "" {
+				text += "; " + cause
 			}
 			a.Planned = append(a.Planned, text)
 		}
 	}
-	best := int32(0)
+	chosenScore := int32(0)
 	for _, n := range e.Nodes {
 		if n.Node == e.Node {
-			best = n.Score
+			chosenScore = n.Score
 		}
 	}
 	for _, n := range e.Nodes {
-		if node, _ := s.Node(n.Node); onlyNode == n.Node || onlyNode == "" && node.BundleOnly == t.insideBundle(rsc.Index) {
-			a.Nodes = append(a.Nodes, t.nodeAccount(e, n, best))
+		node, _ := s.Node(n.Node)
+		eligible := node.BundleOnly == t.insideBundle(rsc.Index) // only a bundle's own resources run on its container nodes
+		if onlyNode == n.Node || onlyNode == "" && eligible {
+			a.Nodes = append(a.Nodes, t.nodeAccount(e, n, chosenScore))
 		}
 	}
 	return a
@@ -135,7 +138,7 @@ func (t *reporter) describeContribution(e scheduler.Explanation, why placement.R
 	switch why.Kind {
 	case placement.ByLocation:
 		return "location " + why.ID + " " + points
-	case placement.ByStickiness, placement.ByPromotionScore: // these name the number
+	case placement.ByStickiness, placement.ByPromotionScore: // the text already names what the number is
 		return why.Text + " " + points
 	}
 	for _, k := range t.result.Status.Config.Constraints {
@@ -143,7 +146,7 @@ func (t *reporter) describeContribution(e scheduler.Explanation, why placement.R
 		switch {
 		case !ok || c.ID != why.ID:
 		case why.Kind == placement.ByColocation:
-			return t.describeColocation(e.Resource, c, points)
+			return t.describeColocation(c, points)
 		case why.Kind == placement.ByDependent:
 			return "colocation " + c.ID + " " + points + strings.TrimPrefix(why.Text, c.ID)
 		}
@@ -151,7 +154,7 @@ func (t *reporter) describeContribution(e scheduler.Explanation, why placement.R
 	return why.Text + " (score " + points + ")"
 }
 
-func (t *reporter) describeColocation(resource string, c *model.Colocation, points string) string {
+func (t *reporter) describeColocation(c *model.Colocation, points string) string {
 	if c.Primary == "" {
 		return "colocation " + c.ID + " " + points
 	}
@@ -241,7 +244,7 @@ func changeText(c scheduler.Change) string {
 func (t *reporter) blocking(subject []status.ResID) []string {
 	var out []string
 	for _, id := range primitives(t.result.Status, subject) {
-		for _, text := range t.restraints(id) {
+		for _, text := range t.globalBlockers(id) {
 			if !slices.Contains(out, text) {
 				out = append(out, text)
 			}
@@ -250,8 +253,8 @@ func (t *reporter) blocking(subject []status.ResID) []string {
 	return append(out, t.blockedActions(subject)...)
 }
 
-// restraints returns what keeps a resource from running, or from being managed, on every node.
-func (t *reporter) restraints(id status.ResID) []string {
+// globalBlockers returns what keeps a resource from running, or from being managed, on every node.
+func (t *reporter) globalBlockers(id status.ResID) []string {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }

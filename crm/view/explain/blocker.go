@@ -19,15 +19,15 @@ import (
 
 // blocker is the root cause that keeps a resource off a node.
 type blocker struct {
-	text string // the cause, in which "here" means the node
+	text string // the cause as a phrase; the word "here" in it refers to the node
 	kind blockerKind
 	of   status.ResID // the resource that has the root cause
-	ties []string     // the colocations and groups that lead to that resource, the nearest first
-	// promoted is true if the tie is to the promoted instance of that resource.
+	ties []string     // the colocations and groups that link the blocked resource to that one, the nearest first
+	// promoted is true if the blocked resource must run with the promoted instance of that resource.
 	promoted bool
 }
 
-// blockerKind marks the causes that callers treat specially. They must not match the text, which contains users' names.
+// blockerKind marks the causes that callers treat specially. Callers must not search the text instead: it has user-chosen names.
 type blockerKind uint8
 
 const (
@@ -38,43 +38,43 @@ const (
 
 // These ranks order the reasons against a node. The lowest makes the best explanation.
 const (
-	rankNode = iota // nothing can run on the node
-	rankOwn         // the cause is in the resource itself
-	rankTied        // another resource is the cause
-	rankNone        // the reason explains nothing
+	rankNode          = iota // nothing can run on the node
+	rankOwn                  // the cause is in the resource itself
+	rankOtherResource        // another resource is the cause
+	rankNone                 // the reason explains nothing
 )
 
 // findBlocker returns the best explanation of why a resource cannot run on a node; ok is false if there is none.
-func (t *reporter) findBlocker(id status.ResID, n status.NodeID) (o blocker, ok bool) {
+func (t *reporter) findBlocker(id status.ResID, n status.NodeID) (best blocker, ok bool) {
 	if t.visiting[id] { // a cycle of colocations
-		return o, false
+		return best, false
 	}
 	t.visiting[id] = true
 	defer delete(t.visiting, id)
 	node := &t.result.Status.Nodes[n]
-	if node.BundleOnly != t.insideBundle(id) { // parts of a bundle and other resources do not mix
-		return o, false
+	if node.BundleOnly != t.insideBundle(id) { // only a bundle's own resources run on its container nodes
+		return best, false
 	}
 	if host := hostOf(t.result.Status, node); host != status.NoRes && t.target[host] == status.NoNode {
 		why := t.blockersByNode(host)
 		return blocker{text: node.Name + " is hosted by " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
 	}
-	best := rankNone
+	bestRank := rankNone
 	for _, source := range t.refusals(id, n) {
 		found, rank := t.rankRefusal(id, n, source)
-		if rank < best {
-			o, best = found, rank
+		if rank < bestRank {
+			best, bestRank = found, rank
 		}
 	}
 	for _, f := range t.result.Placement.Fence {
-		if f.Node == n && best == rankNone {
-			o, best = blocker{text: "the node is scheduled to be fenced (" + f.Reason + ")"}, rankNode
+		if f.Node == n && bestRank == rankNone {
+			best, bestRank = blocker{text: "the node is scheduled to be fenced (" + f.Reason + ")"}, rankNode
 		}
 	}
-	if best < rankTied {
-		o.of = id
+	if bestRank < rankOtherResource {
+		best.of = id
 	}
-	return o, best < rankNone
+	return best, bestRank < rankNone
 }
 
 // insideBundle reports whether a resource runs inside a bundle's containers.
@@ -91,6 +91,7 @@ func hostOf(s *status.Status, n *status.Node) status.ResID {
 	return s.Resources[n.Connection].Container
 }
 
+// refusals returns the reasons that the scheduler has recorded against placing a resource on a node.
 func (t *reporter) refusals(id status.ResID, n status.NodeID) []placement.Reason {
 	for _, x := range t.explained(id).Nodes {
 		if x.Node == t.result.Status.Nodes[n].Name {
@@ -109,20 +110,20 @@ func (t *reporter) rankRefusal(id status.ResID, n status.NodeID, why placement.R
 			return t.followColocation(id, n, bond, other)
 		}
 	case placement.ByLocation:
-		if t.result.Status.Resources[id].FenceDevice && why.ID == name+"-elsewhere" { // as the templates write it
+		if t.result.Status.Resources[id].FenceDevice && why.ID == name+"-elsewhere" { // the ID that service templates give this ban
 			return blocker{text: "a node does not run its own fence device"}, rankOwn
 		}
 		return blocker{text: t.describeBan(name, why.ID)}, rankOwn
 	case placement.NodeRemote:
-		return blocker{}, rankNone // nobody expects it there
+		return blocker{}, rankNone // not worth reporting: nobody expects the resource on a remote node
 	case placement.NodeOffline, placement.NodeUnavailable:
 		return blocker{text: why.Text}, rankNode
 	case placement.ByTargetRole, placement.NoRoomForInstance, placement.NoInstanceLeft:
-		return blocker{}, rankNone // a consequence, or reported for the resource as a whole
+		return blocker{}, rankNone // follows from another cause, or is reported once for all nodes
 	case placement.NotOptedIn:
 		return blocker{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, rankOwn
 	case placement.ExclusiveElsewhere:
-		return blocker{text: t.restricted(id, n)}, rankOwn
+		return blocker{text: t.describeExclusive(id, n)}, rankOwn
 	case placement.NoCapacity:
 		return blocker{text: t.describeCapacity(id, n)}, rankOwn
 	case placement.TicketStandby:
@@ -137,8 +138,8 @@ func (t *reporter) rankRefusal(id status.ResID, n status.NodeID, why placement.R
 	return blocker{text: name + ": " + why.Text}, rankOwn
 }
 
-// restricted describes an exclusive location. If a template has written it, the text names the service instead.
-func (t *reporter) restricted(id status.ResID, n status.NodeID) string {
+// describeExclusive describes a ban by resource-discovery=exclusive. For a service made from a template, it names the service.
+func (t *reporter) describeExclusive(id status.ResID, n status.NodeID) string {
 	s := t.result.Status
 	switch v, _ := t.services().Of(s.Resources[id].BaseID); {
 	case v.Site == catalog.Site{}:
@@ -150,7 +151,7 @@ func (t *reporter) restricted(id status.ResID, n status.NodeID) string {
 	}
 }
 
-// isSiteGroup reports whether id is the group of a site that a template has made.
+// isSiteGroup reports whether id is the main resource group of a service made from a template.
 func (t *reporter) isSiteGroup(id string) bool {
 	v, _ := t.services().Of(id)
 	return v.Site != catalog.Site{} && v.Site.Group() == id
@@ -191,31 +192,31 @@ func (t *reporter) describeBan(name, location string) string {
 	return "location " + location + " forbids " + name
 }
 
-// findColocation finds the colocation with the ID source, and the resource at its other end. A constraint with sets
-// expands to many; of negative ones, it prefers the one whose other resource is on node n.
+// findColocation finds the colocation with the ID source, and the resource at its other end. A constraint with resource sets
+// expands to many pairs. The best is a negative one whose other resource is on node n, then one in which id is the dependent.
 func (t *reporter) findColocation(id status.ResID, n status.NodeID, source string) (found *placement.Bond, other status.ResID) {
 	s := t.result.Status
-	up := []status.ResID{id}
+	selfAndParents := []status.ResID{id}
 	for p := s.Resources[id].Parent; p != status.NoRes; p = s.Resources[p].Parent {
-		up = append(up, p)
+		selfAndParents = append(selfAndParents, p)
 	}
 	best := 0
 	for i := range t.result.Placement.Bonds {
 		b := &t.result.Placement.Bonds[i]
-		rank, far := 0, b.Primary
+		rank, otherEnd := 0, b.Primary
 		switch {
 		case b.ID != source:
-		case slices.Contains(up, b.Dependent):
+		case slices.Contains(selfAndParents, b.Dependent):
 			rank = 2
-		case slices.Contains(up, b.Primary):
-			rank, far = 1, b.Dependent
+		case slices.Contains(selfAndParents, b.Primary):
+			rank, otherEnd = 1, b.Dependent
 		}
 		isThere := func(p status.ResID) bool { return t.result.Placement.Node[p] == n }
-		if rank > 0 && b.Score < 0 && slices.ContainsFunc(primitives(s, []status.ResID{far}), isThere) {
+		if rank > 0 && b.Score < 0 && slices.ContainsFunc(primitives(s, []status.ResID{otherEnd}), isThere) {
 			rank = 3
 		}
 		if rank > best {
-			found, other, best = b, far, rank
+			found, other, best = b, otherEnd, rank
 		}
 	}
 	return found, other
@@ -227,10 +228,10 @@ func (t *reporter) followColocation(id status.ResID, n status.NodeID, b *placeme
 		return blocker{}, rankNone
 	}
 	tie := "colocation " + b.ID
-	if group, isMirror := strings.CutSuffix(b.ID, "-on-disk"); isMirror && t.isSiteGroup(group) {
+	if group, isMirror := strings.CutSuffix(b.ID, "-on-disk"); isMirror && t.isSiteGroup(group) { // service templates colocate with DRBD under this ID
 		tie = "the mirrored disk"
 	}
-	if b.Implied {
+	if b.Implied { // not a configured constraint: a group or a bundle implies it
 		tie = b.ID
 		if up := t.result.Status.Resources[id].Parent; up != status.NoRes && t.result.Status.Resources[up].Kind == model.Group {
 			tie = "group " + t.name(up)
@@ -244,27 +245,28 @@ func (t *reporter) followColocation(id status.ResID, n status.NodeID, b *placeme
 			if len(o.ties) == 0 || o.ties[0] != tie {
 				o.ties = append([]string{tie}, o.ties...)
 			}
-			return o, rankTied
+			return o, rankOtherResource
 		}
 	}
 	text, known := t.describeElsewhere(other, n, b.PrimaryRole)
 	if b.Implied && !known {
 		return blocker{}, rankNone
 	}
-	return blocker{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, rankTied
+	return blocker{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, rankOtherResource
 }
 
-// describeElsewhere says where a resource goes instead of node n. known is false if it runs nowhere for no known reason.
+// describeElsewhere says where a resource is placed instead of on node n. known is false if it is not placed, and the cause is
+// unknown.
 func (t *reporter) describeElsewhere(id status.ResID, n status.NodeID, role status.Role) (text string, known bool) {
 	s := t.result.Status
 	var at []string
 	for _, p := range primitives(s, []status.ResID{id}) {
-		here := t.result.Placement.Node[p]
-		if held := t.restraints(p); held != nil && (here == n || here == status.NoNode) {
-			return strings.TrimSuffix(held[0], "."), true
+		placedOn := t.result.Placement.Node[p]
+		if causes := t.globalBlockers(p); causes != nil && (placedOn == n || placedOn == status.NoNode) {
+			return strings.TrimSuffix(causes[0], "."), true
 		}
-		if here != status.NoNode && (role != status.RolePromoted || t.result.Placement.Role[p] == role) && !slices.Contains(at, s.Nodes[here].Name) {
-			at = append(at, s.Nodes[here].Name)
+		if placedOn != status.NoNode && (role != status.RolePromoted || t.result.Placement.Role[p] == role) && !slices.Contains(at, s.Nodes[placedOn].Name) {
+			at = append(at, s.Nodes[placedOn].Name)
 		}
 	}
 	placed := "placed"
@@ -290,7 +292,7 @@ func (t *reporter) relevantPrimitives(id status.ResID, inGroup bool) []status.Re
 // blockersByNode returns sentences on what keeps a resource off each node, optionally only for some kinds of blockers.
 func (t *reporter) blockersByNode(id status.ResID, only ...blockerKind) []string {
 	s := t.result.Status
-	var all remarks
+	var all nodeTexts
 	for _, n := range s.NodesByName {
 		node := &s.Nodes[n]
 		if node.Kind == status.Ping {
@@ -303,7 +305,8 @@ func (t *reporter) blockersByNode(id status.ResID, only ...blockerKind) []string
 	return all.sentences()
 }
 
-// describeBlocker returns a blocker's text, and adds the ties unless the resource with the cause is part of the subject.
+// describeBlocker returns a blocker's text. If the cause is in a resource that the user did not ask about, it adds the link to
+// it.
 func (t *reporter) describeBlocker(id status.ResID, o blocker) string {
 	if len(o.ties) == 0 || slices.Contains(t.subject, o.of) {
 		return o.text
@@ -332,24 +335,24 @@ func (t *reporter) displayUnit(id status.ResID) status.ResID {
 	return up
 }
 
-// remark is a text that applies to some nodes.
-type remark struct {
+// nodeText is a text that applies to some nodes.
+type nodeText struct {
 	text  string
 	nodes []string
 }
 
-// remarks collects texts about nodes, and merges the nodes that have the same text.
-type remarks []remark
+// nodeTexts collects texts about nodes, and merges the nodes that have the same text.
+type nodeTexts []nodeText
 
-func (r *remarks) add(node, text string) {
-	if i := slices.IndexFunc(*r, func(x remark) bool { return x.text == text }); i >= 0 {
+func (r *nodeTexts) add(node, text string) {
+	if i := slices.IndexFunc(*r, func(x nodeText) bool { return x.text == text }); i >= 0 {
 		(*r)[i].nodes = append((*r)[i].nodes, node)
 		return
 	}
-	*r = append(*r, remark{text, []string{node}})
+	*r = append(*r, nodeText{text, []string{node}})
 }
 
-func (r remarks) sentences() (out []string) {
+func (r nodeTexts) sentences() (out []string) {
 	for _, x := range r {
 		out = append(out, plaintext.Some(x.nodes, namesShown)+": "+x.text)
 	}
@@ -388,9 +391,9 @@ func (t *reporter) lastFailure(id status.ResID, n status.NodeID) string {
 	return ""
 }
 
-// lacking returns a utilization attribute of which a resource needs more than a node has free. name is "" if the
+// missingUtilization returns a utilization attribute of which a resource needs more than a node has free. name is "" if the
 // resource alone would fit.
-func (t *reporter) lacking(id status.ResID, n status.NodeID) (name string, need, free int) {
+func (t *reporter) missingUtilization(id status.ResID, n status.NodeID) (name string, need, free int) {
 	left := map[string]int{}
 	for _, c := range t.result.Placement.Capacities {
 		if c.What == "Remaining" && c.Node == n {
@@ -409,7 +412,7 @@ func (t *reporter) lacking(id status.ResID, n status.NodeID) (name string, need,
 }
 
 func (t *reporter) describeCapacity(id status.ResID, n status.NodeID) string {
-	if name, need, free := t.lacking(id, n); name != "" {
+	if name, need, free := t.missingUtilization(id, n); name != "" {
 		return fmt.Sprintf("%s needs %s=%d, but the node has only %d free", t.name(id), name, need, free)
 	}
 	return "there is no room for " + t.name(id) + " and the resources that must run with it"

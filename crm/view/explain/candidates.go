@@ -13,7 +13,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file lists single changes that might start or move a resource. search.go simulates them, so a guess may be wrong.
+// This file lists single changes that might start or move a resource. They are guesses: search.go simulates each, and drops those
+// that do not work. The subject is the resource that the user asked about.
 
 // maxRelated bounds how many dependencies are followed. Longer chains are rare, and a change that far away is of no use.
 const maxRelated = 12
@@ -25,7 +26,7 @@ type collector struct {
 	s       *status.Status
 	subject []status.ResID  // the resources that were asked about
 	target  []status.NodeID // by resource, the node on which it will run
-	// names has the configured IDs of the subject, its parents and its members; related has those of its dependencies.
+	// names has the configured IDs of the subject, its parents and its members. related has the IDs of the resources they need.
 	names, related []string
 	edits          []edit
 }
@@ -59,29 +60,29 @@ func (m *collector) add(cost int, apply func(*cib.Element) *cib.Element, text, c
 // family returns the configured IDs of these resources, of their parents and members, and of their groups' other members.
 func (m *collector) family(ids []status.ResID) []string {
 	var names []string
-	put := func(id status.ResID) {
+	add := func(id status.ResID) {
 		if r := &m.s.Resources[id]; !r.Internal && !slices.Contains(names, r.BaseID) {
 			names = append(names, r.BaseID)
 		}
 	}
 	for _, id := range ids {
-		put(id)
+		add(id)
 		for p := m.s.Resources[id].Parent; p != status.NoRes; p = m.s.Resources[p].Parent {
-			put(p)
-			if m.s.Resources[p].Kind == model.Group { // earlier members can keep it from running
+			add(p)
+			if m.s.Resources[p].Kind == model.Group { // a member starts only after the earlier members of its group
 				for _, c := range m.s.Resources[p].Children {
-					put(c)
+					add(c)
 				}
 			}
 		}
-		var down func(status.ResID)
-		down = func(id status.ResID) {
+		var addMembers func(status.ResID)
+		addMembers = func(id status.ResID) {
 			for _, c := range m.s.Resources[id].Children {
-				put(c)
-				down(c)
+				add(c)
+				addMembers(c)
 			}
 		}
-		down(id)
+		addMembers(id)
 	}
 	return names
 }
@@ -91,7 +92,9 @@ func (m *collector) family(ids []status.ResID) []string {
 func (m *collector) dependencies() []string {
 	known := slices.Clone(m.names)
 	for i := range m.s.Nodes {
-		if host := hostOf(m.s, &m.s.Nodes[i]); host != status.NoRes && m.target[host] == status.NoNode && !slices.Contains(known, m.s.Resources[host].BaseID) {
+		host := hostOf(m.s, &m.s.Nodes[i])
+		hostIsDown := host != status.NoRes && m.target[host] == status.NoNode
+		if hostIsDown && !slices.Contains(known, m.s.Resources[host].BaseID) {
 			known = append(known, m.s.Resources[host].BaseID)
 		}
 	}
@@ -143,7 +146,7 @@ func (m *collector) addNodeEdits(onlyNode string) {
 			if m.hasTransient(n, "standby") {
 				m.add(costUndo, withTransient(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name+" reboot")
 			} else {
-				m.add(costUndo, withNodeAttribute(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name)
+				m.add(costUndo, withNodePair(n.Name, "instance_attributes", "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name)
 			}
 		}
 		if name, more := m.missingCapacity(id); name != "" {
@@ -151,20 +154,20 @@ func (m *collector) addNodeEdits(onlyNode string) {
 			m.add(costDangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" capacity to "+n.Name+" (or stop another resource there), then update the node's utilization", "crm node utilization "+n.Name+" set "+name+" "+to)
 		}
 		if n.Maintenance {
-			m.add(costUndo, withNodeAttribute(n.Name, "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)
+			m.add(costUndo, withNodePair(n.Name, "instance_attributes", "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)
 		}
 	}
 }
 
 // missingCapacity returns a utilization attribute of which a node has too little for the subject, and the shortfall.
 func (m *collector) missingCapacity(n status.NodeID) (name string, more int) {
-	t := reporter{result: m.result}
+	t := reporter{result: m.result} // enough for missingUtilization
 	if m.s.Options.Placement == "" || m.s.Options.Placement == "default" {
 		return "", 0
 	}
 	for _, id := range primitives(m.s, m.subject) {
 		if m.target[id] == status.NoNode {
-			name, need, free := t.lacking(id, n)
+			name, need, free := t.missingUtilization(id, n)
 			return name, need - free
 		}
 	}
@@ -208,7 +211,7 @@ func (m *collector) addMetaEdits(name string) {
 	}
 }
 
-// owner returns the configured ID that commands on a resource's state need: its clone's if it is cloned, else its own.
+// owner returns the ID to name in a start, manage or maintenance command: the clone's for a cloned resource, else its own.
 func (m *collector) owner(id status.ResID) string {
 	r := &m.s.Resources[id]
 	if r.Parent != status.NoRes && m.s.Resources[r.Parent].Kind == model.Clone {
@@ -255,10 +258,11 @@ func (m *collector) addConstraintEdits(node string) {
 			}
 			m.addHigherScore(c, node)
 			if points := score.ParseOr(c.Score, 0); len(c.Rules) == 0 && points > 0 && (node == "" || c.Node == node) && c.Discovery != "exclusive" {
-				continue // it favours the node
+				continue // the location attracts the resource, so deleting it cannot help
 			}
 		case *model.Colocation:
-			if !m.concerns(all, append(setMembers(c.Sets), c.Dependent), "") && !m.concerns(m.names, []string{c.Primary}, "") {
+			isDependent := m.concerns(all, append(setMembers(c.Sets), c.Dependent), "")
+			if !isDependent && !m.concerns(m.names, []string{c.Primary}, "") {
 				continue
 			}
 		case *model.Order:
@@ -309,23 +313,23 @@ func (m *collector) addHigherScore(c *model.Location, node string) {
 	}
 	n, _ := m.s.Node(node)
 	for _, id := range primitives(m.s, find(m.s, c.Resource)) {
-		at := m.result.Placement.Node[id]
-		if at == status.NoNode || at == n.Index {
+		chosen := m.result.Placement.Node[id]
+		if chosen == status.NoNode || chosen == n.Index {
 			continue
 		}
-		have, ok := finalScore(m.result, id, n.Index)
-		want, ok2 := finalScore(m.result, id, at)
-		if !ok || !ok2 || want.IsInfinite() || have > want {
+		wantedScore, hasWanted := finalScore(m.result, id, n.Index)
+		chosenScore, hasChosen := finalScore(m.result, id, chosen)
+		if !hasWanted || !hasChosen || chosenScore.IsInfinite() || wantedScore > chosenScore {
 			continue
 		}
-		more, cost := want.Add(have.Neg()).Add(1).Add(points), costScore
+		newScore, cost := chosenScore.Add(wantedScore.Neg()).Add(1).Add(points), costScore // the old score plus the gap plus 1
 		switch {
-		case points.IsInfinite():
-			more, cost = want.Add(1), costDelete
-		case have.IsInfinite():
+		case points.IsInfinite(): // the location is a ban, and replacing it is as drastic as deleting it
+			newScore, cost = chosenScore.Add(1), costDelete
+		case wantedScore.IsInfinite():
 			continue // something else forbids the node
 		}
-		to := more.String()
+		to := newScore.String()
 		m.add(cost, withConstraint(c.Source.With("score", to)), "raise the score of location "+c.ID+" from "+points.String()+" to "+to,
 			fmt.Sprintf("echo 'location %s %s %s: %s' | crm configure load update -", c.ID, c.Resource, to, node))
 		return
@@ -342,8 +346,8 @@ func finalScore(r *scheduler.Result, id status.ResID, n status.NodeID) (score.Sc
 	return 0, false
 }
 
-// addMoves proposes "crm resource move" for the subject and its dependencies. In an opt-in cluster, it also proposes a
-// location that allows the node.
+// addMoves proposes "crm resource move" for the subject and its dependencies. In an opt-in cluster (symmetric-cluster=false),
+// where resources run only on the nodes that a constraint allows, it also proposes such a constraint.
 func (m *collector) addMoves(node string) {
 	var targets []string
 	for _, n := range append(slices.Clone(m.names), m.related...) {
@@ -356,7 +360,7 @@ func (m *collector) addMoves(node string) {
 	}
 	for _, id := range m.s.NodesByName {
 		n := &m.s.Nodes[id]
-		if node != "" && n.Name != node || node == "" && m.s.Options.Symmetric {
+		if node != "" && n.Name != node || node == "" && m.s.Options.Symmetric { // without a wanted node, a move helps only in an opt-in cluster
 			continue
 		}
 		if !m.s.Options.Symmetric {
@@ -367,7 +371,8 @@ func (m *collector) addMoves(node string) {
 		}
 		for _, name := range targets {
 			id := model.MovePrefix + name
-			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
+			clear := cleared(name, n.Name)
+			add := withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
 			m.add(costScore, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // like the command, it first lifts a ban
 				"move "+name+" there (to undo this, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
 		}
@@ -375,8 +380,7 @@ func (m *collector) addMoves(node string) {
 }
 
 // tops returns the IDs of the top-level resources that contain the subject.
-func (m *collector) tops() []string {
-	var out []string
+func (m *collector) tops() (out []string) {
 	for _, id := range m.subject {
 		if name := m.s.Resources[m.s.Top(id)].BaseID; !slices.Contains(out, name) {
 			out = append(out, name)

@@ -21,19 +21,19 @@ func (t *reporter) rootCause(c scheduler.Change) string {
 	last := chain[len(chain)-1]
 	link := "because of"
 	if c.Blocked {
-		link = waiting
+		link = waitingFor
 	}
-	switch text, first := t.causePath(c, link); {
+	switch text, origin := t.causePath(c, link); {
 	case text == "":
 		return t.describeEvent(last)
-	case first == last.Resource && t.result.Status.Resources[first].Failed:
-		return text + ", which has failed" + t.lastFailure(first, t.result.Status.CurrentNode(first))
+	case origin == last.Resource && t.result.Status.Resources[origin].Failed:
+		return text + ", which has failed" + t.lastFailure(origin, t.result.Status.CurrentNode(origin))
 	default:
 		return text + ": " + t.describeEvent(last)
 	}
 }
 
-// chain returns the longest chain of actions from a change back to a root cause.
+// chain returns the longest chain of actions, each caused by the next, that leads from a change back to its root cause.
 func (t *reporter) chain(c scheduler.Change) (chain []*scheduler.Action) {
 	for i := range t.result.Plan.Actions {
 		a := &t.result.Plan.Actions[i]
@@ -47,12 +47,12 @@ func (t *reporter) chain(c scheduler.Change) (chain []*scheduler.Action) {
 	return chain
 }
 
-// waiting is the phrase that links a blocked resource to the one that it needs.
-const waiting = "waiting for"
+// waitingFor is the phrase that links a blocked resource to the one that it needs.
+const waitingFor = "waiting for"
 
-// causePath returns link followed by the resources in a change's chain, and the last of them, which has the root cause.
-// The text is "" if the chain has no other resource. A long chain is shortened in the middle.
-func (t *reporter) causePath(c scheduler.Change, link string) (text string, first status.ResID) {
+// causePath lists the other primitives in a change's chain of causes, as in "waiting for db, which is waiting for fs"; link is
+// the opening phrase. origin is the last of them. text is "" if there is none. A long chain is shortened in the middle.
+func (t *reporter) causePath(c scheduler.Change, link string) (text string, origin status.ResID) {
 	path := []status.ResID{c.Resource}
 	for _, a := range t.chain(c) {
 		isPrimitive := a.Resource != status.NoRes && t.result.Status.Resources[a.Resource].Kind == model.Primitive
@@ -63,17 +63,17 @@ func (t *reporter) causePath(c scheduler.Change, link string) (text string, firs
 	const shown = 3
 	var steps []string
 	for i, id := range path[1:] {
-		if left := len(path) - 1 - shown; i == 0 || i > left {
+		if omitted := len(path) - 1 - shown; i == 0 || i > omitted {
 			steps = append(steps, t.name(id)+t.orderClause(id, path[i]))
-		} else if i == left {
-			steps = append(steps, fmt.Sprintf("%d more", left))
+		} else if i == omitted {
+			steps = append(steps, fmt.Sprintf("%d more", omitted))
 		}
 	}
 	if steps == nil {
 		return "", c.Resource
 	}
 	next := ", which is affected by "
-	if link == waiting {
+	if link == waitingFor {
 		next = ", which is waiting for "
 	}
 	return link + " " + strings.Join(steps, next), path[len(path)-1]

@@ -28,7 +28,8 @@ const (
 	costDangerous        // give up a protection
 )
 
-// rewrite applies f to a tree from the top down. f returns its argument to descend, a replacement, or nil to delete it.
+// rewrite applies f to an XML tree from the top down. For each element, f returns the same element to have its children visited,
+// another element to replace it, or nil to delete it.
 func rewrite(root *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	out := f(root)
 	if out == nil || out != root {
@@ -71,14 +72,18 @@ var (
 )
 
 func withoutConstraint(id string) func(*cib.Element) *cib.Element {
+	return withoutConstraints(func(c *cib.Element) bool { return c.ID() == id })
+}
+
+func withoutConstraints(matches func(*cib.Element) bool) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
-			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.ID() == id })...)
+			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), matches)...)
 		})
 	}
 }
 
-// withConstraint adds a constraint, or puts it in the place of the one with its id.
+// withConstraint adds a constraint, or replaces the one with the same ID.
 func withConstraint(c *cib.Element) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
@@ -92,16 +97,13 @@ func withConstraint(c *cib.Element) func(*cib.Element) *cib.Element {
 
 // cleared deletes the constraints that move and ban have made for a resource on a node, or on all nodes for "".
 func cleared(resource, node string) func(*cib.Element) *cib.Element {
-	return func(root *cib.Element) *cib.Element {
-		return editAt(root, constraints, func(e *cib.Element) *cib.Element {
-			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool {
-				return model.ByHand(c) && c.Get("rsc") == resource && (node == "" || model.NodeOf(c) == node)
-			})...)
-		})
-	}
+	return withoutConstraints(func(c *cib.Element) bool {
+		return model.ByHand(c) && c.Get("rsc") == resource && (node == "" || model.NodeOf(c) == node)
+	})
 }
 
-// withMeta sets a resource's meta attribute. It first removes name and conflicting from the resource and its members.
+// withMeta sets a resource's meta attribute, after removing that attribute and the conflicting ones from the resource and its
+// members.
 func withMeta(id, name, value string, conflicting ...string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, resources, func(section *cib.Element) *cib.Element {
@@ -147,7 +149,6 @@ func withPair(e *cib.Element, tag, id, name, value string) *cib.Element {
 	return e.Append(cib.New(tag, "id", id, "score", "INFINITY").Append(cib.New("nvpair", "id", id+"-value", "name", name, "value", value)))
 }
 
-// withProperty sets a property of the cluster.
 func withProperty(name, value string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, crmConfig, func(e *cib.Element) *cib.Element {
@@ -156,11 +157,7 @@ func withProperty(name, value string) func(*cib.Element) *cib.Element {
 	}
 }
 
-func withNodeAttribute(node, name, value string) func(*cib.Element) *cib.Element {
-	return withNodePair(node, "instance_attributes", name, value)
-}
-
-// withNodePair sets an attribute of a node, or its capacity.
+// withNodePair sets a value in a node's configuration. tag is instance_attributes or utilization.
 func withNodePair(node, tag, name, value string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return editAt(root, nodes, func(section *cib.Element) *cib.Element {

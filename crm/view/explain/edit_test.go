@@ -24,7 +24,7 @@ func TestEditsChangeWhatIsInForce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		v := effective.Read(withProperty("x", "new")(withNodeAttribute("a", "x", "new")(withMeta("r", "x", "new")(root))), now)
+		v := effective.Read(withProperty("x", "new")(withNodePair("a", "instance_attributes", "x", "new")(withMeta("r", "x", "new")(root))), now)
 		r, _ := v.Resource("r")
 		if got := strings.Join([]string{v.Options().All()["x"], v.Node("a")["x"], v.Meta(r)["x"], v.Node("b")["x"]}, " "); got != "new new new old" {
 			t.Errorf("%s: the cluster, the node, the resource and another node have %q", what, got)

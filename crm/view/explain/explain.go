@@ -28,7 +28,8 @@ type Question struct {
 	Resource string
 	// Node limits the answer to one node; "" asks about all.
 	Node string
-	// Tries bounds the search for suggestions; 0 is [DefaultTries], negative searches none.
+	// Tries limits how many changes are simulated to find suggestions. 0 means [DefaultTries]; a negative value turns the search
+	// off.
 	Tries int
 }
 
@@ -151,7 +152,7 @@ func Ask(q Question) (Answer, error) {
 	return a, nil
 }
 
-// find resolves a name: an exact one, or all instances of a configured one.
+// find returns the resource with this exact ID or, for the configured ID of a cloned resource, all its instances.
 func find(s *status.Status, name string) []status.ResID {
 	if r, ok := s.Resource(name); ok {
 		return []status.ResID{r.Index}

@@ -16,7 +16,7 @@ type Fencing struct {
 	Command string `json:"command"`
 }
 
-// fencings returns the nodes whose fencing the subject is waiting for.
+// fencings returns the nodes whose fencing the resource in question is waiting for.
 func (t *reporter) fencings() (out []Fencing) {
 	for _, n := range t.awaitedNodes(t.subject...) {
 		out = append(out, Fencing{Node: n.Name, Command: "stonith_admin --confirm " + n.Name})
@@ -37,35 +37,36 @@ func (t *reporter) fencingCauses(id status.ResID) (causes []string) {
 	return causes
 }
 
-// awaitedNodes returns the unclean nodes on which the resources may still run, and those whose fencing is ordered
-// before any of their actions. A guest is left out, because stopping its container is its fencing.
+// awaitedNodes returns the unclean nodes (lost, and not known to be off) that hold up these resources: a resource may still run
+// there, or one of its actions waits for the node's fencing. Guest nodes are left out: they are fenced by stopping their
+// container.
 func (t *reporter) awaitedNodes(ids ...status.ResID) (nodes []*status.Node) {
 	s, actions := t.result.Status, t.result.Plan.Actions
 	unclean := func(n *status.Node) bool { return (n.Unclean || n.Unproven) && n.Kind != status.Guest }
 	if !slices.ContainsFunc(s.NodesByName, func(n status.NodeID) bool { return unclean(&s.Nodes[n]) }) {
 		return nil
 	}
-	found, seen := map[status.NodeID]bool{}, make([]bool, len(actions))
-	var follow func(i int)
-	follow = func(i int) {
+	fencedFirst, seen := map[status.NodeID]bool{}, make([]bool, len(actions))
+	var visitPrerequisites func(i int)
+	visitPrerequisites = func(i int) {
 		if a := &actions[i]; !seen[i] && !a.Optional {
 			seen[i] = true
 			if a.Task == transition.TaskFence {
-				found[a.Node] = true
+				fencedFirst[a.Node] = true
 			}
 			for _, first := range a.Before {
-				follow(int(first) - 1)
+				visitPrerequisites(int(first) - 1) // action IDs count from 1
 			}
 		}
 	}
 	for i := range actions {
 		if slices.Contains(ids, actions[i].Resource) {
-			follow(i)
+			visitPrerequisites(i)
 		}
 	}
 	for _, n := range s.NodesByName {
 		runsThere := slices.ContainsFunc(ids, func(id status.ResID) bool { return s.Resources[id].ActiveOn(n) })
-		if unclean(&s.Nodes[n]) && (found[n] || runsThere) {
+		if unclean(&s.Nodes[n]) && (fencedFirst[n] || runsThere) {
 			nodes = append(nodes, &s.Nodes[n])
 		}
 	}

@@ -26,8 +26,8 @@ type Finding struct {
 // unknownCause is the fallback text for a cause. No case that needs it is known.
 const unknownCause = "a prerequisite is not met"
 
-// findings returns the conclusions that head an answer; healthy resources have none. If onlyNode is set, they say why
-// the subject is not there.
+// findings returns the conclusions at the top of an answer, for the resources that the user asked about (t.subject). Healthy
+// resources have none. If onlyNode is set, the findings say why the resources are not on that node.
 func (t *reporter) findings(onlyNode string) []Finding {
 	var out []Finding
 	add := func(id status.ResID, state string, causes []string) {
@@ -58,14 +58,17 @@ func (t *reporter) findings(onlyNode string) []Finding {
 			}
 			continue
 		}
-		if n, named := s.Node(onlyNode); named && r.Instance != "" {
-			continue // another instance may be there
-		} else if named && t.target[id] != n.Index {
+		n, nodeGiven := s.Node(onlyNode)
+		if nodeGiven && r.Instance != "" {
+			continue // a clone instance need not be on that node, because another instance may be
+		}
+		if nodeGiven && t.target[id] != n.Index {
 			if o, ok := t.findBlocker(id, n.Index); ok {
-				add(id, "cannot be on "+onlyNode, slices.Concat(t.fencingCauses(id), t.restraints(id), []string{t.describeBlocker(id, o)}))
+				add(id, "cannot be on "+onlyNode, slices.Concat(t.fencingCauses(id), t.globalBlockers(id), []string{t.describeBlocker(id, o)}))
 				continue
-			} else if t.target[id] != status.NoNode {
-				continue // it could be there, but the scores are for another node
+			}
+			if t.target[id] != status.NoNode {
+				continue // nothing forbids the node; another one just has a higher score
 			}
 		}
 		state, causes := t.outcome(id)
@@ -85,7 +88,7 @@ func (t *reporter) outcome(id status.ResID) (state string, causes []string) {
 	s, r := t.result.Status, &t.result.Status.Resources[id]
 	from, to := s.CurrentNode(id), t.result.Placement.Node[id]
 	c, planned := t.change(id)
-	causes = t.restraints(id)
+	causes = t.globalBlockers(id)
 	switch {
 	case r.Orphan && r.IsActive() && (!planned || c.Blocked):
 		return "cannot stop", append(causes, "it is no longer configured")
@@ -140,9 +143,9 @@ func (t *reporter) changeCauses(c scheduler.Change, from, to status.NodeID) []st
 			return []string{s.Nodes[from].Name + ": " + t.describeBlocker(c.Resource, o)}
 		}
 	}
-	switch first := t.rootCause(c); {
-	case first != "":
-		return []string{first}
+	switch cause := t.rootCause(c); {
+	case cause != "":
+		return []string{cause}
 	case r.Failed:
 		return []string{s.Nodes[from].Name + ": " + t.name(c.Resource) + " has failed" + t.lastFailure(c.Resource, from)}
 	case c.Reason != "":
@@ -160,8 +163,8 @@ func (t *reporter) describeScore(id status.ResID, n status.NodeID) string {
 	for _, x := range e.Nodes {
 		if x.Node == name {
 			a := t.nodeAccount(e, x, 0)
-			if made := texts(a.Reasons); made != "" {
-				return fmt.Sprintf("%s: score %s (%s)", name, a.Score, made)
+			if contributions := texts(a.Reasons); contributions != "" {
+				return fmt.Sprintf("%s: score %s (%s)", name, a.Score, contributions)
 			}
 			return name + ": score " + a.Score
 		}
@@ -169,27 +172,29 @@ func (t *reporter) describeScore(id status.ResID, n status.NodeID) string {
 	return name
 }
 
-// waitCauses returns why a change is blocked, or why a resource that has a node stops. It is usually another resource.
+// waitCauses returns why a change is blocked, or why a resource stops although it was assigned a node. Usually a dependency is
+// down.
 func (t *reporter) waitCauses(c scheduler.Change) []string {
-	text, first := t.causePath(c, waiting)
+	text, dependency := t.causePath(c, waitingFor)
 	t.visiting[c.Resource] = true
 	defer delete(t.visiting, c.Resource)
 	if text == "" {
-		text, first = t.stoppedDependency(c)
+		text, dependency = t.stoppedDependency(c)
 	}
 	if text == "" {
 		return []string{cmp.Or(t.result.Obstacle(c), unknownCause)}
 	}
-	state, causes := t.outcome(first)
-	if slices.Contains(t.subject, first) {
+	state, causes := t.outcome(dependency)
+	if slices.Contains(t.subject, dependency) {
 		causes = nil // that resource has its own finding
 	}
 	return append([]string{text + ", which " + state}, causes...)
 }
 
-// stoppedDependency finds a resource that will not run, and with or after which this one must start. text is "" if none.
-func (t *reporter) stoppedDependency(c scheduler.Change) (text string, first status.ResID) {
-	idle := func(name string) status.ResID {
+// stoppedDependency finds a resource that will not run, although c's resource is colocated with it or ordered after it. text
+// describes the link, and is "" if there is no such resource.
+func (t *reporter) stoppedDependency(c scheduler.Change) (text string, dependency status.ResID) {
+	stoppedPrimitive := func(name string) status.ResID {
 		for _, p := range primitives(t.result.Status, find(t.result.Status, name)) {
 			if t.target[p] == status.NoNode && !t.visiting[p] {
 				return p
@@ -197,12 +202,14 @@ func (t *reporter) stoppedDependency(c scheduler.Change) (text string, first sta
 		}
 		return status.NoRes
 	}
-	if c.With != "" && idle(c.With) != status.NoRes {
-		return "tied to " + c.With, idle(c.With)
+	if c.With != "" && stoppedPrimitive(c.With) != status.NoRes {
+		return "tied to " + c.With, stoppedPrimitive(c.With)
 	}
 	for _, k := range t.result.Status.Config.Constraints {
-		if o, is := k.(*model.Order); is && o.Kind != "Optional" && t.isPartOf(o.Then, c.Resource) && idle(o.First) != status.NoRes {
-			return waiting + " " + o.First + " (order " + o.ID + ")", idle(o.First)
+		o, isOrder := k.(*model.Order)
+		mustWait := isOrder && o.Kind != "Optional" && t.isPartOf(o.Then, c.Resource)
+		if mustWait && stoppedPrimitive(o.First) != status.NoRes {
+			return waitingFor + " " + o.First + " (order " + o.ID + ")", stoppedPrimitive(o.First)
 		}
 	}
 	return "", status.NoRes
@@ -244,7 +251,7 @@ func (t *reporter) instanceCount(id status.ResID) string {
 // unpromoted returns why each instance of a clone is not promoted, or nil if one is.
 func (t *reporter) unpromoted(clone status.ResID) []string {
 	s := t.result.Status
-	var all remarks
+	var all nodeTexts
 	for _, id := range primitives(s, []status.ResID{clone}) {
 		n := t.result.Placement.Node[id]
 		if t.result.Placement.Role[id] == status.RolePromoted {
@@ -270,7 +277,7 @@ func (t *reporter) whyNotPromoted(clone, id status.ResID, n status.NodeID) strin
 		return "this part of the cluster has no quorum"
 	}
 	for _, w := range t.promotionWaits {
-		if w.Withheld && w.Resource.BaseID == r.BaseID && w.Node.Index != n {
+		if w.Withheld && w.Resource.BaseID == r.BaseID && w.Node.Index != n { // the promotion is held back for an instance on another node
 			return w.String()
 		}
 	}
@@ -279,33 +286,33 @@ func (t *reporter) whyNotPromoted(clone, id status.ResID, n status.NodeID) strin
 			return "ticket " + k.Ticket + " is not granted (" + k.ID + ")"
 		}
 	}
-	points, ok := s.Nodes[n].Attributes["master-"+r.HistoryName()]
+	promotionScore, ok := s.Nodes[n].Attributes["master-"+r.HistoryName()] // agents set the score as this node attribute
 	if !ok {
-		points, ok = s.Nodes[n].Attributes["master-"+r.BaseID]
+		promotionScore, ok = s.Nodes[n].Attributes["master-"+r.BaseID]
 	}
 	switch {
 	case !ok:
 		return "the agent for " + t.name(id) + " has not set a promotion score; the agent sets the score when the instance is ready to be promoted"
-	case strings.HasPrefix(points, "-"):
-		return "the agent of " + t.name(id) + " has set the promotion score to " + points
+	case strings.HasPrefix(promotionScore, "-"):
+		return "the agent of " + t.name(id) + " has set the promotion score to " + promotionScore
 	}
-	var about []string
+	var constraints []string
 	for _, c := range s.Config.Constraints {
 		switch c := c.(type) {
 		case *model.Location:
 			if c.Resource == s.Resources[clone].BaseID && effective.ParseRole(c.Role) == status.RolePromoted && (c.Node == "" || c.Node == s.Nodes[n].Name) {
-				about = append(about, "location "+c.ID)
+				constraints = append(constraints, "location "+c.ID)
 			}
 		case *model.Colocation:
 			if c.Dependent == s.Resources[clone].BaseID && effective.ParseRole(c.DependentRole) == status.RolePromoted {
-				about = append(about, "colocation "+c.ID)
+				constraints = append(constraints, "colocation "+c.ID)
 			}
 		}
 	}
-	if about == nil {
+	if constraints == nil {
 		return "promotion is blocked, but the cause could not be determined"
 	}
-	return strings.Join(about, ", ") + " prevents promotion"
+	return strings.Join(constraints, ", ") + " prevents promotion"
 }
 
 func (t *reporter) granted(ticket string) bool {

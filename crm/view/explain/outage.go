@@ -16,8 +16,8 @@ type Outages struct{ t *reporter }
 // NewOutages prepares to explain a scheduler run. It repeats the placement to record the reasons.
 func NewOutages(result *scheduler.Result) Outages { return Outages{newReporter(result, nil)} }
 
-// First returns the resource because of which a primitive is not going to run: the primitive itself, another one, or a
-// promotable clone.
+// First follows the dependencies of a primitive that will not run, and returns the resource with the root cause. That is the
+// primitive itself, another primitive, or a promotable clone that has no promoted instance.
 func (o Outages) First(id status.ResID) status.ResID {
 	for seen := []status.ResID{}; !slices.Contains(seen, id); {
 		seen = append(seen, id)
@@ -28,30 +28,30 @@ func (o Outages) First(id status.ResID) status.ResID {
 	return id
 }
 
-// missingDependency returns a resource that this one needs and that will not run, or NoRes if the cause is its own.
+// missingDependency returns a resource that id needs and that will not run, or NoRes if the cause lies in id itself.
 func (t *reporter) missingDependency(id status.ResID) status.ResID {
 	s := t.result.Status
-	if len(s.Resources[id].Children) > 0 || t.restraints(id) != nil {
+	if len(s.Resources[id].Children) > 0 || t.globalBlockers(id) != nil {
 		return status.NoRes
 	}
 	if c, planned := t.change(id); planned && c.Blocked {
-		if text, first := t.causePath(c, waiting); text != "" {
-			return first
+		if text, dependency := t.causePath(c, waitingFor); text != "" {
+			return dependency
 		}
-		_, first := t.stoppedDependency(c)
-		return first
+		_, dependency := t.stoppedDependency(c)
+		return dependency
 	}
 	for n := range s.Nodes {
 		o, ok := t.findBlocker(id, status.NodeID(n))
-		if ok && o.of != id && !slices.ContainsFunc(primitives(s, []status.ResID{o.of}), t.serves) {
+		if ok && o.of != id && !slices.ContainsFunc(primitives(s, []status.ResID{o.of}), t.willServe) { // another resource is the cause, and it is down
 			return o.of
 		}
 	}
 	return status.NoRes
 }
 
-// serves reports whether a primitive is going to run, in a promotable clone as the promoted instance.
-func (t *reporter) serves(id status.ResID) bool {
+// willServe reports whether a primitive is going to run. In a promotable clone, only the promoted instance counts.
+func (t *reporter) willServe(id status.ResID) bool {
 	s := t.result.Status
 	r := &s.Resources[id]
 	promoted := t.result.Placement.Role[id] == status.RolePromoted && (!r.Blocked || r.Role == status.RolePromoted)
@@ -78,7 +78,7 @@ func (o Outages) Awaits(id status.ResID) (nodes []string) {
 	return nodes
 }
 
-// InStandby returns the online nodes that only standby, and perhaps earlier failures, keep from running a primitive.
+// InStandby returns the online nodes in standby that could otherwise run a primitive. Earlier failures there are disregarded.
 func (o Outages) InStandby(id status.ResID) (nodes []string) {
 	isOther := func(r placement.Reason) bool {
 		hasFailed := r.Kind == placement.FailedOnce || r.Kind == placement.FailedTooOften

@@ -17,7 +17,7 @@ import (
 // settleRounds is how many transitions a simulation may take to become idle: probes, then starts, then moves.
 const settleRounds = 6
 
-// goal is a placement to reach: all parts of the resource on node, or anywhere if node is "".
+// goal is the placement that a suggestion must achieve: every part of the resource runs on node, or anywhere if node is "".
 type goal struct {
 	parts    []part
 	node     string
@@ -83,10 +83,10 @@ func goals(q Question, result *scheduler.Result, subject []status.ResID) []goal 
 		return []goal{g}
 	}
 	if top := s.Top(subject[0]); s.Resources[top].Promotable {
-		up := g
-		up.promoted = true
-		if up.placed(result) == "" {
-			return []goal{up}
+		promotedGoal := g
+		promotedGoal.promoted = true
+		if promotedGoal.placed(result) == "" {
+			return []goal{promotedGoal}
 		}
 	}
 	var out []goal
@@ -103,7 +103,7 @@ func goals(q Question, result *scheduler.Result, subject []status.ResID) []goal 
 	return out
 }
 
-// placed returns the first node, by name, on which a plan meets the goal, or "".
+// placed returns the node on which a scheduler result meets the goal, or "" if it does not meet it.
 func (g goal) placed(r *scheduler.Result) string {
 	goes := r.Goes()
 	return g.onNode(r.Status, func(rsc *status.Resource, n status.NodeID) bool {
@@ -118,12 +118,12 @@ func (g goal) active(s *status.Status) string {
 	})
 }
 
-// onNode returns g.node if every part has an instance there for which is returns true, and otherwise "". Without
-// g.node, every part may be on any node, and the result is the node of the first part.
-func (g goal) onNode(s *status.Status, is func(*status.Resource, status.NodeID) bool) string {
-	here := func(p part, n status.NodeID) bool {
+// onNode returns g.node if, by the test runsOn, every part has an instance there, and otherwise "". If g.node is "", the parts
+// may be on any nodes, and the result is the node of the first part.
+func (g goal) onNode(s *status.Status, runsOn func(*status.Resource, status.NodeID) bool) string {
+	partRunsOn := func(p part, n status.NodeID) bool {
 		for i := range s.Resources {
-			if r := &s.Resources[i]; r.Kind == model.Primitive && slices.Contains(p, r.BaseID) && is(r, n) {
+			if r := &s.Resources[i]; r.Kind == model.Primitive && slices.Contains(p, r.BaseID) && runsOn(r, n) {
 				return true
 			}
 		}
@@ -131,14 +131,14 @@ func (g goal) onNode(s *status.Status, is func(*status.Resource, status.NodeID) 
 	}
 	if g.node != "" {
 		n, ok := s.Node(g.node)
-		if !ok || slices.ContainsFunc(g.parts, func(p part) bool { return !here(p, n.Index) }) {
+		if !ok || slices.ContainsFunc(g.parts, func(p part) bool { return !partRunsOn(p, n.Index) }) {
 			return ""
 		}
 		return g.node
 	}
 	first := ""
 	for _, p := range g.parts {
-		at := slices.IndexFunc(s.NodesByName, func(n status.NodeID) bool { return here(p, n) })
+		at := slices.IndexFunc(s.NodesByName, func(n status.NodeID) bool { return partRunsOn(p, n) })
 		if at < 0 {
 			return ""
 		}

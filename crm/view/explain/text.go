@@ -19,13 +19,13 @@ func (a Answer) String() string {
 		writeWrapped(&b, "", wait)
 	}
 	for _, p := range a.Problems {
-		if p.Command == "crm explain "+a.Resource { // the reader has just run that
+		if p.Command == "crm explain "+a.Resource { // do not advise the command that the user has just run
 			p.Remedy = ""
 		}
 		b.WriteString(p.String() + "\n")
 	}
-	if !strings.Contains(b.String(), a.Pair) {
-		b.WriteString(a.Pair + "\n") // in one line, since it has a command
+	if !strings.Contains(b.String(), a.Pair) { // a.Pair describes a two-node cluster; it may be empty, or printed above already
+		b.WriteString(a.Pair + "\n") // not wrapped, because it contains a command
 	}
 	if len(a.Findings) == 0 {
 		a.accounts(&b)
@@ -101,7 +101,7 @@ func (a Account) String() string {
 	for _, p := range a.Planned {
 		writeWrapped(&b, "  ", "planned: "+p)
 	}
-	if a.Node != "" || len(a.Nodes) == 0 { // else the nodes say why
+	if a.Node != "" || len(a.Nodes) == 0 { // for an unplaced resource, the lines of the nodes give the reasons
 		writeWrapped(&b, "  ", "why: "+a.Why)
 	}
 	if a.RoleWhy != "" {
@@ -113,7 +113,8 @@ func (a Account) String() string {
 			mark = "* "
 		}
 		verdict := n.Verdict
-		if n.Score != "" && !strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) { // a name may have digits
+		mentionsScore := strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) // skip digits in the name
+		if n.Score != "" && !mentionsScore {
 			verdict += " (score " + n.Score + ")"
 		}
 		writeWrapped(&b, "  "+mark, n.Node+": "+verdict)

@@ -47,45 +47,45 @@ func (a *admin) showAccess(r *cmdline.Call) error {
 		}
 	}
 	r.Printf("<!-- ACLs as evaluated for user %s -->\n", name)
-	last := ""
-	line := func(right string, depth int, text string) {
+	lastRight := ""
+	printLine := func(right string, depth int, text string) {
 		indent, mark := strings.Repeat("  ", depth), accessMarks[right]
 		switch {
 		case coloured:
 			fmt.Fprintln(r.Out, indent+mark.colour+display.Lines(text)+"\x1b[0m")
 			return
-		case right != last:
+		case right != lastRight:
 			r.Println(indent + mark.line)
 		}
-		last = right
+		lastRight = right
 		r.Println(indent + text)
 	}
-	var print func(e *cib.Element, right string, depth int)
-	print = func(e *cib.Element, right string, depth int) {
+	var printTree func(e *cib.Element, right string, depth int)
+	printTree = func(e *cib.Element, right string, depth int) {
 		right = cmp.Or(rights[e], right)
 		if len(e.Children()) == 0 {
-			line(right, depth, e.String())
+			printLine(right, depth, e.String())
 			return
 		}
-		line(right, depth, strings.TrimSuffix(e.WithChildren().String(), "/>")+">")
+		printLine(right, depth, strings.TrimSuffix(e.WithChildren().String(), "/>")+">")
 		for _, child := range e.Children() {
-			print(child, right, depth+1)
+			printTree(child, right, depth+1)
 		}
-		line(right, depth, "</"+e.Name()+">")
+		printLine(right, depth, "</"+e.Name()+">")
 	}
-	print(top, rightOn(top, c.Root(), "deny", rights), 0)
+	printTree(top, effectiveRight(top, c.Root(), "deny", rights), 0)
 	return nil
 }
 
-// rightOn is the right that counts for an element in a tree: its own, or else that of the nearest element around it. It is "" if
-// the element is not in the tree.
-func rightOn(e, tree *cib.Element, outer string, rights map[*cib.Element]string) string {
+// effectiveRight returns the permission on e: its own entry in rights, or else that of its nearest ancestor, or else outer. It
+// returns "" if e is not in tree.
+func effectiveRight(e, tree *cib.Element, outer string, rights map[*cib.Element]string) string {
 	right := cmp.Or(rights[tree], outer)
 	if tree == e {
 		return right
 	}
 	for _, child := range tree.Children() {
-		if found := rightOn(e, child, right, rights); found != "" {
+		if found := effectiveRight(e, child, right, rights); found != "" {
 			return found
 		}
 	}

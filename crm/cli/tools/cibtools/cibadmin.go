@@ -33,8 +33,8 @@ type admin struct {
 
 // These lists of options are accepted by several commands.
 const (
-	withData = "xml-text xml-pipe xml-file"
-	withAll  = withData + " scope xpath"
+	xmlInputOptions       = "xml-text xml-pipe xml-file"
+	inputAndTargetOptions = xmlInputOptions + " scope xpath"
 )
 
 var adminCommands = []cmdline.Command{
@@ -42,18 +42,18 @@ var adminCommands = []cmdline.Command{
 		Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath",
 		Takes: "scope xpath node-path no-children show-access", ReadOnly: true,
 	},
-	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema", Refuses: withAll},
-	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB", Refuses: withAll},
+	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema", Refuses: inputAndTargetOptions},
+	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB", Refuses: inputAndTargetOptions},
 	{Name: "bump", Short: "B", Help: "increase the epoch by 1"},
-	{Name: "create", Short: "C", Help: "add an element that does not exist yet", Takes: withAll + " allow-create"},
-	{Name: "modify", Short: "M", Help: "merge changes into an existing element", Takes: withAll + " allow-create"},
-	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: withData, Refuses: "scope xpath"},
-	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: withAll},
-	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: withAll},
-	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: withAll},
+	{Name: "create", Short: "C", Help: "add an element that does not exist yet", Takes: inputAndTargetOptions + " allow-create"},
+	{Name: "modify", Short: "M", Help: "merge changes into an existing element", Takes: inputAndTargetOptions + " allow-create"},
+	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: xmlInputOptions, Refuses: "scope xpath"},
+	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: inputAndTargetOptions},
+	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: inputAndTargetOptions},
+	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: inputAndTargetOptions},
 	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", TakesArgs: true, ReadOnly: true},
-	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: withData, ReadOnly: true},
-	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: withData, ReadOnly: true},
+	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: xmlInputOptions, ReadOnly: true},
+	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: xmlInputOptions, ReadOnly: true},
 	{Name: "features", Short: "!", Help: "print the features of this build", ReadOnly: true},
 }
 
@@ -69,7 +69,7 @@ var Cibadmin = cmdline.Tool{
 	OneCommand:    true,
 	NoExtraArgs:   true,
 	GlobalOptions: "force timeout user sync-call local node no-bcast",
-	Exclusive:     []string{withData, "xpath show-access"},
+	Exclusive:     []string{xmlInputOptions, "xpath show-access"},
 	Narrowing:     "xpath",
 	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var a admin
@@ -170,7 +170,7 @@ func (a *admin) query(ctx context.Context, r *cmdline.Call) error {
 		return a.find(src, r, c)
 	}
 	e := c.Root()
-	if !knownScope(a.scope) { // scripts count on getting the whole
+	if !knownScope(a.scope) { // scripts rely on getting the whole CIB for an unknown section
 		fmt.Fprintf(r.Err, "%s: there is no section %q; using the whole CIB", r.Tool, a.scope)
 	} else if slices.Contains(cib.Sections(), a.scope) {
 		if e = c.Section(a.scope); e == nil {
@@ -245,7 +245,7 @@ func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) er
 			return cmdline.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
 		}
 		if data.Name() == "cib" {
-			upgrade := cib.Present
+			upgrade := cib.Present                   // converts only the formats of Heartbeat and Pacemaker 3
 			if a.scope != "" && cib.Outdated(data) { // one section will go into a CIB with another schema
 				upgrade = cib.Upgrade
 			}
@@ -274,8 +274,8 @@ func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) er
 	return nil
 }
 
-// checkXPathInScope refuses an XPath that matches outside a --scope that follows it. Here the XPath always wins; in
-// Pacemaker the later option does, so such a call would change more here than there.
+// checkXPathInScope refuses "--xpath X --scope S" if X matches outside S. In Pacemaker the later option wins, but here the XPath
+// always does, so such a call would change more than its author expects.
 func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error {
 	if a.xpath == "" || !a.scopeLast || !slices.Contains(cib.Sections(), a.scope) {
 		return nil
@@ -297,11 +297,11 @@ func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error
 	return nil
 }
 
-// write commits an operation. Operations are stored in the Raft log, so their meaning must never change between
-// releases. Special cases are therefore handled here, before the operation is sent.
+// write commits an operation. Operations are stored in the Raft log, so their meaning must never change between releases. Checks
+// and special cases are therefore handled here, in the client, before the operation is sent.
 func write(ctx context.Context, src *source.Source, op cib.Op) (output string, err error) {
 	if op.Kind == cib.OpModify && op.XPath == "" && slices.Contains(cib.Sections(), op.Data.Name()) {
-		op.AllowCreate = true // a section that is left out is an empty one
+		op.AllowCreate = true // a missing section counts as empty, so it can be modified
 	}
 	if op.Kind == cib.OpModify || op.Kind == cib.OpReplace && op.Data.ID() == "" {
 		c, err := src.Read(ctx)
@@ -312,7 +312,7 @@ func write(ctx context.Context, src *source.Source, op cib.Op) (output string, e
 			return "", err
 		}
 	}
-	if op.Refers() {
+	if op.Refers() { // the XML has an element with an id-ref instead of an id, which needs special matching
 		_, _, err = src.Update(ctx, source.Change{Client: "cibadmin"}, op.WithReferences)
 		return "", err
 	}

@@ -60,7 +60,7 @@ func (d *differ) run(r *cmdline.Call) error {
 	if err != nil {
 		return err
 	}
-	p := cib.Diff(original, d.versioned(changed, original))
+	p := cib.Diff(original, d.alignVersion(changed, original))
 	if p.Empty() {
 		return nil
 	}
@@ -75,8 +75,9 @@ func (d *differ) run(r *cmdline.Call) error {
 	return cmdline.ExitSilently(exit.Error)
 }
 
-// versioned returns e. With --no-version, it first copies the version and writer attributes of original into e.
-func (d *differ) versioned(e, original *cib.Element) *cib.Element {
+// alignVersion returns e unchanged or, with --no-version, with the version and writer attributes of original, so that they do not
+// differ.
+func (d *differ) alignVersion(e, original *cib.Element) *cib.Element {
 	if !d.noVersion {
 		return e
 	}
@@ -117,6 +118,6 @@ func (d *differ) apply(r *cmdline.Call, original *cib.Element) error {
 	if digest := diff.Get("digest"); d.asCIB && digest != "" && digest != Digest(patched, true) {
 		return exit.Errorf(exit.Digest, "the patch did not produce the expected document: its digest is %s, not %s", Digest(patched, true), digest)
 	}
-	printXML(r.Out, d.versioned(patched, original))
+	printXML(r.Out, d.alignVersion(patched, original))
 	return nil
 }

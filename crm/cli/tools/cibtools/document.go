@@ -16,7 +16,7 @@ import (
 type document struct {
 	text, file string
 	pipe       bool
-	hasText    bool
+	hasText    bool // text was given, even if it is empty
 }
 
 func (d document) given() bool { return d.hasText || d.file != "" || d.pipe }

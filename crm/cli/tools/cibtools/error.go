@@ -48,7 +48,7 @@ var CrmError = cmdline.Tool{
 			for _, arg := range args {
 				n, err := strconv.Atoi(arg)
 				if err != nil {
-					n = -1 << 20
+					n = -1 << 20 // not a number: use a code that is certain to be unknown
 				}
 				if n < 0 && !*statuses {
 					n = -n
@@ -83,7 +83,7 @@ func printCode(r *cmdline.Call, n int, name, text string, names, listed bool) {
 // exitStatus returns the name and text of an exit status. An unknown status has no name; above 128 it means a signal.
 func exitStatus(n int) (name, text string) {
 	c := exit.Code(n)
-	if c.Name() == exit.Code(-1).Name() {
+	if c.Name() == exit.Code(-1).Name() { // c has the name that all unknown codes share
 		if n > 128 && n < 256 {
 			return "", "Interrupted by signal"
 		}

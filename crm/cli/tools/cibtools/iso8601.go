@@ -13,13 +13,13 @@ import (
 	"systole/crm/isotime"
 )
 
-// timeForm is how instants are printed.
-type timeForm struct{ seconds, epoch, local, ordinal, week bool }
+// timeFormat holds the options that select how a time is printed.
+type timeFormat struct{ seconds, epoch, local, ordinal, week bool }
 
 // yearZero is what -s counts from: the beginning of the first year.
 var yearZero = time.Date(1, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-func (f timeForm) format(t time.Time) string {
+func (f timeFormat) format(t time.Time) string {
 	if !f.local {
 		t = t.UTC()
 	}
@@ -35,7 +35,7 @@ func (f timeForm) format(t time.Time) string {
 	} else if f.week {
 		text = isotime.FormatWeek(t)
 	}
-	if _, offset := t.Zone(); offset != 0 { // the tool sets the offset apart
+	if _, offset := t.Zone(); offset != 0 { // Pacemaker's iso8601 prints a space before the offset
 		return text[:len(text)-len("+00:00")] + " " + text[len(text)-len("+00:00"):]
 	}
 	return strings.Replace(text, "+00:00", "Z", 1)
@@ -51,7 +51,7 @@ var ISO8601 = cmdline.Tool{
 	Exclusive: []string{"now date", "epoch seconds ordinal week"},
 	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) cmdline.Work {
-		var f timeForm
+		var f timeFormat
 		now := fs.BoolP("now", "n", false, "print the current time")
 		date := fs.StringP("date", "d", "", "parse a date and time")
 		period := fs.StringP("period", "p", "", "parse a period that has a start or an end")
@@ -63,16 +63,16 @@ var ISO8601 = cmdline.Tool{
 		fs.BoolVarP(&f.ordinal, "ordinal", "O", false, "print the day of the year")
 		fs.BoolVarP(&f.week, "week", "W", false, "print week and weekday")
 		return func(r *cmdline.Call, _ []string) error {
-			present := time.Now()
+			currentTime := time.Now()
 			at, result := time.Time{}, ""
 			switch {
 			case *date == "now" || *now:
-				at = present
+				at = currentTime
 				result = f.format(at)
 				r.Printf("Current date/time: %s\n", result)
 			case fs.Changed("date"):
 				var err error
-				if at, err = isotime.Parse(*date, present); err != nil {
+				if at, err = isotime.Parse(*date, currentTime); err != nil {
 					return exit.Errorf(exit.InvalidParam, "%q is not a valid date: %w", *date, err)
 				}
 				result = f.format(at)
@@ -83,14 +83,14 @@ var ISO8601 = cmdline.Tool{
 				if err != nil {
 					return exit.Errorf(exit.InvalidParam, "%q is not a valid duration: %w", *duration, err)
 				}
-				r.Printf("Duration: %s\n", inWords(d))
+				r.Printf("Duration: %s\n", describeDuration(d))
 				if !at.IsZero() {
 					result = f.format(d.AddTo(at))
 					r.Printf("Duration ends at: %s\n", result)
 				}
 			}
 			if fs.Changed("period") {
-				p, err := isotime.ParsePeriod(*period, present)
+				p, err := isotime.ParsePeriod(*period, currentTime)
 				if err != nil {
 					return exit.Errorf(exit.InvalidParam, "%q is not a valid period: %w", *period, err)
 				}
@@ -104,8 +104,8 @@ var ISO8601 = cmdline.Tool{
 	},
 }.Run
 
-// inWords formats a duration: years, months and days, then the total seconds and, from a minute on, their breakdown.
-func inWords(d isotime.Duration) string {
+// describeDuration formats a duration: years, months and days, then the total seconds and, from a minute on, their breakdown.
+func describeDuration(d isotime.Duration) string {
 	var b strings.Builder
 	part := func(width, n int, unit string) {
 		if n != 0 {

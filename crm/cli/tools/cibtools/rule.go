@@ -69,7 +69,7 @@ func ruleSource(r *cmdline.Call, d document) (*cib.Element, error) {
 	return root, nil
 }
 
-// checkRules answers for each rule; the status is that of the last.
+// checkRules prints the result for each rule. The exit status is that of the last rule.
 func checkRules(r *cmdline.Call, root *cib.Element, ids []string, now time.Time) error {
 	var last exit.Code
 	var failures []error
@@ -123,30 +123,30 @@ func checkRule(root *cib.Element, id string, now time.Time) (text string, code e
 		}
 		return specState(id, dates[0], spec, state, now)
 	}
-	return inState(id, state, "is still in effect")
+	return describeState(id, state, "is still in effect")
 }
 
-// specState returns the result for a date_spec. If it does not match now, it has expired, is still to come, or is
-// between matches.
+// specState returns the result for a date_spec, a recurring time such as "hours=9-17 years=2024". If it does not match now, it
+// has expired, lies in a future year, or is between two matches.
 func specState(id string, date, spec *cib.Element, state rules.State, now time.Time) (string, exit.Code, error) {
 	if state != rules.Unsatisfied {
-		return inState(id, state, "satisfies conditions")
+		return describeState(id, state, "satisfies conditions")
 	}
 	// Without a future change, it will never match again.
 	if rules.Eval(date, rules.Facts{Now: now}).Next.IsZero() {
-		return inState(id, rules.Expired, "")
+		return describeState(id, rules.Expired, "")
 	}
 	years := cib.New("date_expression", "operation", "date_spec").Append(cib.New("date_spec", "years", spec.Get("years")))
 	if rules.Eval(years, rules.Facts{Now: now}).Holds() {
 		return fmt.Sprintf("Rule %s does not satisfy conditions", id), exit.Unsatisfied, nil
 	}
-	return inState(id, rules.NotYet, "")
+	return describeState(id, rules.NotYet, "")
 }
 
-func inState(id string, state rules.State, holds string) (string, exit.Code, error) {
+func describeState(id string, state rules.State, inEffectText string) (string, exit.Code, error) {
 	switch state {
 	case rules.InEffect:
-		return fmt.Sprintf("Rule %s %s", id, holds), exit.OK, nil
+		return fmt.Sprintf("Rule %s %s", id, inEffectText), exit.OK, nil
 	case rules.Expired:
 		return fmt.Sprintf("Rule %s is expired", id), exit.Expired, nil
 	case rules.NotYet:

@@ -140,21 +140,21 @@ func (s *shadow) child(r *cmdline.Call, argv ...string) *exec.Cmd {
 	return c
 }
 
-// diff prints the difference for people: -- gone, ++ new, + changed, +~ moved.
+// diff prints the difference for people: -- deleted, ++ new, + changed, +~ moved.
 func (s *shadow) diff(r *cmdline.Call) error {
-	ours, err := s.read()
+	shadowCIB, err := s.read()
 	if err != nil {
 		return err
 	}
-	theirs, err := s.cluster().Read(r.Ctx)
+	clusterCIB, err := s.cluster().Read(r.Ctx)
 	if err != nil {
 		return clusterError(err)
 	}
-	p := cib.Diff(theirs.Root(), ours.Root())
+	p := cib.Diff(clusterCIB.Root(), shadowCIB.Root())
 	if p.Empty() {
 		return nil
 	}
-	r.Printf("Diff: --- %s 2\nDiff: +++ %s (null)\n", theirs.Version(), ours.Version())
+	r.Printf("Diff: --- %s 2\nDiff: +++ %s (null)\n", clusterCIB.Version(), shadowCIB.Version())
 	for _, c := range p.Changes {
 		printChange(r, c)
 	}
@@ -252,7 +252,7 @@ func (s *shadow) createEmpty(r *cmdline.Call) error {
 	return s.put(r, root)
 }
 
-// put writes the shadow and takes it into use.
+// put writes the shadow's file and, except for --reset, switches to the shadow.
 func (s *shadow) put(r *cmdline.Call, root *cib.Element) error {
 	if err := os.MkdirAll(filepath.Dir(s.path()), 0o750); err != nil {
 		return exit.Errorf(exit.CantCreate, "cannot create the shadow directory: %w", err)
@@ -283,7 +283,7 @@ func (s *shadow) use(r *cmdline.Call, how string) error {
 	return nil
 }
 
-// commit makes the shadow's configuration, or with --all the whole of it, the cluster's.
+// commit replaces the cluster's configuration with the shadow's. With --all it replaces the whole CIB, including the status.
 func (s *shadow) commit(r *cmdline.Call) error {
 	c, err := s.read()
 	if err != nil {

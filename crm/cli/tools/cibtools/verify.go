@@ -21,7 +21,7 @@ var CrmVerify = cmdline.Tool{
 	About:     "check a configuration",
 	Notes:     "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
 	OnCIB:     true,
-	Exclusive: []string{withData + " live-check"},
+	Exclusive: []string{xmlInputOptions + " live-check"},
 	ReadOnly:  true,
 	Flags: func(fs *pflag.FlagSet) cmdline.Work {
 		var d document
@@ -31,7 +31,7 @@ var CrmVerify = cmdline.Tool{
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the XML to check")
 		save := fs.StringP("save-xml", "S", "", "save the checked XML to this file")
 		return func(r *cmdline.Call, _ []string) error {
-			// Agents are asked only when their advice is shown. Opening them may start the program again, so it comes before any input is read.
+			// Agent metadata is needed only for the warnings of -VV. r.Agents may re-execute this program, so call it before reading stdin.
 			var agents cli.Agents
 			if r.Verbose > 1 && r.Agents != nil {
 				agents = r.Agents(false)
@@ -71,7 +71,7 @@ func toVerify(r *cmdline.Call, live bool, d document) (root *cib.Element, name s
 	if root.Name() != "cib" {
 		return nil, "", exit.Errorf(exit.Protocol, "only a complete document, starting with <cib>, can be checked")
 	}
-	if d.given() && root.Name() == "cib" && cib.Outdated(root) {
+	if d.given() && cib.Outdated(root) {
 		if _, notes, err := cib.Upgrade(root); err == nil {
 			printUpgradeNotes(r, cib.Notes{Lost: notes.Lost}) // an old schema is not worth a message
 		}
@@ -79,7 +79,7 @@ func toVerify(r *cmdline.Call, live bool, d document) (root *cib.Element, name s
 	if root, _, err = cib.Present(root); err != nil {
 		return nil, "", err
 	}
-	if root.Child("status") == nil { // shells verify what they are about to write, which has none
+	if root.Child("status") == nil { // crmsh and pcs verify a new configuration without a status section
 		root = root.Append(cib.New("status"))
 	}
 	return root, name, nil
@@ -88,12 +88,12 @@ func toVerify(r *cmdline.Call, live bool, d document) (root *cib.Element, name s
 // check prints the findings. Schema errors are always printed, and the rest according to -V. If imported is true, the
 // document may come from Pacemaker, so unsupported features are always printed too.
 func check(r *cmdline.Call, root *cib.Element, name string, agents cli.Agents, imported bool) error {
-	bad := false
+	invalid := false
 	printed := make(map[string]bool)
 	for _, p := range cib.Validate(root) {
 		printed[p.Msg] = true
 		if p.Severity == cib.Error {
-			bad = true
+			invalid = true
 			fmt.Fprintf(r.Err, "%s:%d: element %s: validity error : %s (%s)\n", name, p.Line, tagOf(p.Path), p.Msg, p.Path)
 		} else if r.Verbose > 1 {
 			fmt.Fprintf(r.Err, "(verify) \twarning: %s: %s\n", p.Path, p.Msg)
@@ -114,19 +114,19 @@ func check(r *cmdline.Call, root *cib.Element, name string, agents cli.Agents, i
 		if f.Object != "" {
 			text = f.Object + ": " + text
 		}
-		severe := f.Severity == cib.Error || f.Fails
-		bad = bad || severe
+		severe := f.Severity == cib.Error || f.Fails // Fails: a warning that the cluster will not do what is configured
+		invalid = invalid || severe
 		switch {
-		case printed[f.Msg]:
+		case printed[f.Msg]: // already printed as a schema problem
 		case severe && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \terror: %s\n", text)
-		case f.Foreign && imported:
+		case f.Foreign && imported: // a Pacemaker feature that Systole does not support
 			fmt.Fprintf(r.Err, "(verify) \twarning: not kept: %s\n", text)
 		case !severe && r.Verbose > 1, (f.Foreign || f.Rank > verify.Ordinary) && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \twarning: %s\n", text)
 		}
 	}
-	if !bad {
+	if !invalid {
 		return nil
 	}
 	hint := ""
@@ -139,7 +139,7 @@ func check(r *cmdline.Call, root *cib.Element, name string, agents cli.Agents, i
 	return exit.Errorf(exit.Config, "the configuration is not valid%s", hint)
 }
 
-// tagOf is the tag of the last step of an id path.
+// tagOf returns the tag of the last element in a path: "op" for /cib/…/op[@id='x'].
 func tagOf(path string) string {
 	for strings.HasSuffix(path, "']") {
 		i := strings.LastIndex(path, "[@id='")

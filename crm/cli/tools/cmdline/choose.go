@@ -15,15 +15,15 @@ import (
 // setting is one option of a command line, under its main name.
 type setting struct {
 	name, value string
-	single      bool // a second value would replace the first
+	single      bool // the option holds one value, so a repetition replaces it
 }
 
-// commandLine is a parsed command line. Each drop method removes what does not apply, or returns a usage error.
+// commandLine is a parsed command line. Each dropX method removes one kind of useless argument, or returns a usage error.
 type commandLine struct {
 	command  Command
 	settings []setting
 	words    []string // the positional arguments
-	ignored  []string // for the warning
+	ignored  []string // descriptions of the dropped arguments, for the warning
 }
 
 func (t Tool) choose(settings []setting, words []string) (*commandLine, error) {
@@ -55,11 +55,12 @@ func (c *commandLine) drop(name, why string) {
 	}
 }
 
-func (c *commandLine) changes(command Command) bool {
+func (c *commandLine) isWrite(command Command) bool {
 	return !command.ReadOnly || c.has(command.WritesWith)
 }
 
-// findCommand chooses among the given commands. A query may be dropped in favour of another command, but a change never is.
+// findCommand sets c.command. If several commands are given, a read-only one may be dropped, but dropping a write is a usage
+// error.
 func (c *commandLine) findCommand(t Tool) error {
 	given := t.commands(func(command Command) bool { return c.has(command.Name) })
 	if len(given) == 0 {
@@ -70,7 +71,7 @@ func (c *commandLine) findCommand(t Tool) error {
 	}
 	c.command = c.winner(t, given)
 	for _, other := range given {
-		mustRun := t.OneCommand || c.changes(other)
+		mustRun := t.OneCommand || c.isWrite(other)
 		if mustRun && !c.command.takes(other.Name) {
 			return exit.Errorf(exit.Usage, "%s are separate commands: use only one at a time", listed(given))
 		}
@@ -99,10 +100,10 @@ func (c *commandLine) dropInapplicable(t Tool) error {
 		return nil
 	}
 	for _, s := range slices.Clone(c.settings) {
-		if c.command.takes(s.name) || among(t.GlobalOptions, s.name) {
+		if c.command.takes(s.name) || listContains(t.GlobalOptions, s.name) {
 			continue
 		}
-		if among(c.command.Refuses, s.name) {
+		if listContains(c.command.Refuses, s.name) {
 			users := t.commands(func(command Command) bool { return command.takes(s.name) })
 			return exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s",
 				s.name, c.command.Name, listed(users))
@@ -117,11 +118,11 @@ func (c *commandLine) dropRepeated(t Tool) error {
 	var kept []setting
 	for _, s := range c.settings {
 		last := c.settings[c.position(s.name)]
-		replaced := s.single && s.value != last.value && !among(t.GlobalOptions, s.name)
+		replaced := s.single && s.value != last.value && !listContains(t.GlobalOptions, s.name)
 		switch {
 		case !replaced:
 			kept = append(kept, s)
-		case c.changes(c.command) && s.name != "timeout": // a time limit does not say what is changed
+		case c.isWrite(c.command) && s.name != "timeout": // a repeated timeout is harmless
 			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run the command once for each value", s.name)
 		default:
 			c.ignored = append(c.ignored, "an earlier value of --"+s.name)
@@ -136,7 +137,7 @@ func (c *commandLine) dropEmpty(t Tool) error {
 		if !c.has(name) || c.settings[c.position(name)].value != "" {
 			continue
 		}
-		if c.changes(c.command) {
+		if c.isWrite(c.command) {
 			return exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value or omit it", name)
 		}
 		c.drop(name, "is empty")
@@ -150,7 +151,7 @@ func (c *commandLine) dropExclusive(t Tool) error {
 		if len(given) < 2 {
 			continue
 		}
-		if c.changes(c.command) {
+		if c.isWrite(c.command) {
 			return exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive: use only one of them", given[0], given[1])
 		}
 		for _, name := range given[1:] {
@@ -166,7 +167,7 @@ func (c *commandLine) dropExtraArgs(t Tool) error {
 		switch {
 		case c.command.TakesArgs, c.command.Assignments && strings.Contains(word, "="):
 			kept = append(kept, word)
-		case t.NoExtraArgs, c.changes(c.command):
+		case t.NoExtraArgs, c.isWrite(c.command):
 			return ExtraArgError(t.Name, word)
 		default:
 			c.ignored = append(c.ignored, Unexpected(word))

@@ -26,7 +26,7 @@ type Tool struct {
 	Notes string // after the options
 	// TextOnly tools have no --output-as.
 	TextOnly bool
-	// OnCIB marks the tools that need only a CIB. They report just the unknown letter of a group of short options.
+	// OnCIB marks the tools of package cibtools. For an unknown letter in -abc, their error names only that letter, not the rest.
 	OnCIB bool
 	// OptionalValue lists the options, with their dashes, whose value may be omitted or be the next argument.
 	OptionalValue []string
@@ -61,8 +61,8 @@ type Work func(c *Call, args []string) error
 type Call struct {
 	*cli.IO
 	Ctx     context.Context
-	Tool    string // its name, in front of messages
-	Verbose int    // how often there was -V
+	Tool    string // the tool's name, which prefixes its messages
+	Verbose int    // how many times -V was given
 	// Command is the name of the [Command] that was chosen, "" if there is none; Value is the value of its option.
 	Command, Value string
 	// XML is set with --output-as=xml. Text written to Out is then discarded.
@@ -72,8 +72,8 @@ type Call struct {
 // Run is the tool as a [cli.Program].
 func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	args = JoinOptionalValues(args, t.OptionalValue)
-	own := *stdio
-	c := &Call{IO: &own, Ctx: ctx, Tool: t.Name}
+	streams := *stdio // a copy, because --output-to replaces Out
+	c := &Call{IO: &streams, Ctx: ctx, Tool: t.Name}
 	fs := pflag.NewFlagSet(t.Name, pflag.ContinueOnError)
 	fs.SortFlags = false
 	fs.Usage = func() {}
@@ -112,7 +112,7 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	if o.format == "xml" {
 		c.AnswerInXML(strings.Join(append([]string{t.Name}, args...), " "))
 	}
-	words := slices.DeleteFunc(fs.Args(), func(w string) bool { return w == "" }) // an empty variable of a script
+	words := slices.DeleteFunc(fs.Args(), func(w string) bool { return w == "" }) // drop empty arguments: unset variables in scripts
 	chosen, err := t.choose(settings, words)
 	if err != nil {
 		return c.End(err)
@@ -130,7 +130,7 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	return c.End(work(c, chosen.words))
 }
 
-// parse sets the common options. It only collects the tool's own, so that an ignored one never reaches the tool.
+// parse applies the common options at once. The tool's own options are only collected, so that ignored ones can be dropped first.
 func parse(fs *pflag.FlagSet, own, args []string) ([]setting, error) {
 	var settings []setting
 	err := fs.ParseAll(args, func(f *pflag.Flag, value string) error {
@@ -195,8 +195,8 @@ func (t Tool) unknown(err error) error {
 	return exit.Errorf(exit.Usage, "Unknown option -%s", e.GetSpecifiedShortnames())
 }
 
-// JoinOptionalValues joins an option that may stand without a value to the word after
-// it, if that is neither an option nor NAME=VALUE: "-p rsc" becomes "-p=rsc".
+// JoinOptionalValues rewrites "-p rsc" as "-p=rsc" for options whose value is optional, because pflag needs the "=". The next
+// word is not taken as the value if it is an option or NAME=VALUE.
 func JoinOptionalValues(args, options []string) []string {
 	var out []string
 	for i := 0; i < len(args); i++ {

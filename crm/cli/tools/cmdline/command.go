@@ -23,8 +23,8 @@ type Command struct {
 	// ReadOnly says that it changes nothing, unless the option WritesWith is given.
 	ReadOnly   bool
 	WritesWith string
-	// Refuses lists the options that are an error, because they ask for a different change. Other unused options are
-	// ignored.
+	// Refuses lists the options that are an error, because ignoring them would make a different change than the user asked for. Any
+	// other option that the command does not take is ignored with a warning.
 	Refuses string
 }
 
@@ -38,7 +38,7 @@ func (c Command) define(fs *pflag.FlagSet) {
 }
 
 func (c Command) takes(option string) bool {
-	return option == c.Name || among(c.Takes, option)
+	return option == c.Name || listContains(c.Takes, option)
 }
 
 // aliasOf is the annotation of an [Alias].
@@ -62,8 +62,8 @@ func (t Tool) commands(wanted func(Command) bool) []Command {
 	return slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !wanted(c) })
 }
 
-// among reports whether name is in a space-separated list.
-func among(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
+// listContains reports whether name is in a space-separated list.
+func listContains(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 func listed(commands []Command) string {
 	var names []string

@@ -17,11 +17,11 @@ type Report struct {
 // AnswerInXML makes the report the only thing that appears on standard output. request is the command line.
 func (c *Call) AnswerInXML(request string) {
 	stdio := *c.IO
-	c.XML, stdio.Out = &Report{Request: request, out: c.Out}, io.Discard
+	c.XML = &Report{Request: request, out: c.Out}
+	stdio.Out = io.Discard
 	c.IO = &stdio
 }
 
-// Add adds an element.
 func (r *Report) Add(e *cib.Element) { r.Content = append(r.Content, e) }
 
 // Within appends e to the report's last element if that has the tag, or else to a new element with the tag.

@@ -15,7 +15,7 @@ import (
 
 // request is the parsed command line of crm_mon. The help texts in [parse] describe the fields.
 type request struct {
-	ignored  []string // parts of the command line
+	ignored  []string // options without effect, for a warning
 	format   string   // text, console, html, xml
 	oldXML   bool     // -X: root element crm_mon
 	output   string
@@ -132,7 +132,8 @@ func parse(args []string) (request, error) {
 	return r, r.complete(&s)
 }
 
-// splitAttachedValues rewrites -m3 as -m=3, and likewise for -L, because pflag needs "=" before an optional value.
+// splitAttachedValues rewrites -m3 as -m=3, and likewise for -L, because pflag needs "=" before an optional value. A word such as
+// -mrf, in which only option letters follow, is left alone.
 func splitAttachedValues(args []string) []string {
 	args = slices.Clone(args)
 	for i, a := range args {

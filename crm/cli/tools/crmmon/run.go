@@ -37,7 +37,7 @@ func AsSystole(daemon *Daemon) cli.Program {
 func execute(ctx context.Context, stdio *cli.IO, args []string, daemon *Daemon) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
-	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
+	for _, word := range r.stray { // only warn: crmsh passes stray arguments, and expects exit status 0
 		r.ignored = append(r.ignored, cmdline.Unexpected(word))
 	}
 	(&cmdline.Call{IO: stdio, Tool: "crm_mon"}).Ignore(r.ignored...)
@@ -132,7 +132,7 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 			}
 			select {
 			case changes <- struct{}{}:
-			default: // one is waiting already
+			default: // a signal is already pending
 			}
 		}
 		select {
@@ -147,8 +147,8 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	if err != nil || !m.source.Live() || m.simple || m.format == "xml" {
 		return v, err
 	}
-	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
-	showsPair := len(v.Status.Nodes)-len(pair.Auxiliaries(v.Status.Source, v.Status.Now)) <= 2
+	// Asking the daemon takes seconds while there is no DC, so ask only for "crm status" and for two-node clusters.
+	showsPair := len(v.Status.Nodes)-len(pair.Auxiliaries(v.Status.Source, v.Status.Now)) <= 2 // auxiliary nodes have no vote
 	if !showsPair && m.daemon == nil {
 		return v, nil
 	}

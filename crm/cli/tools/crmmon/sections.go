@@ -31,13 +31,11 @@ func (s *sections) apply(defaults display.Show) display.Show {
 	return shown
 }
 
-// Set, String and Type make the collection the value of --include.
+// Set, String and Type implement pflag.Value for --include.
 func (s *sections) Set(list string) error { return s.each(list, true) }
 
-// String is empty: the collection has no default worth showing.
 func (s *sections) String() string { return "" }
 
-// Type names the value in messages.
 func (s *sections) Type() string { return "sections" }
 
 // each applies a comma-separated list of section names.
@@ -71,13 +69,10 @@ type value struct {
 	kind string
 }
 
-// Set calls the function.
 func (v value) Set(text string) error { return v.set(text) }
 
-// String is empty: these options have no default value.
 func (v value) String() string { return "" }
 
-// Type names the value in messages.
 func (v value) Type() string { return v.kind }
 
 func (s *sections) excludeFlag() value {

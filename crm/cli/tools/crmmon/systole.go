@@ -14,7 +14,7 @@ import (
 
 // This file has what crm status shows and crm_mon does not.
 
-// Daemon supplies "crm status" with the daemon's answers, which are not in the CIB, and returns the verdict to it.
+// Daemon lets "crm status" supply facts that only the daemon knows, and receive the verdict (the one-line health summary).
 type Daemon struct {
 	Status   func() (api.Status, error)
 	Problems func() ([]problem.Problem, error)

@@ -39,7 +39,7 @@ type request struct {
 	format    string
 	output    string
 	version   bool
-	printed   bool   // the report is printed
+	printed   bool   // the report has been printed, so a later error must not print a second XML document
 	help      string // the text of help, when it was asked for
 }
 
@@ -178,7 +178,8 @@ func (r *request) inPlaceFile(env func(string) string) (string, error) {
 	return r.file, nil
 }
 
-// notice returns the line that announces the simulated time, unless that is the present.
+// notice returns the line that announces the simulated time, or nil if the current time is used. original is true if the time
+// comes from the CIB's execution-date.
 func (r *request) notice(effective time.Time, original bool) []string {
 	switch {
 	case r.at != "":

@@ -15,8 +15,8 @@ import (
 	"systole/crm/scheduler"
 )
 
-// measure implements --profile: it runs the scheduler on every XML file in a directory, and prints the times.
-func (r *request) measure(ctx context.Context, stdio *cli.IO) error {
+// runProfile implements --profile: it runs the scheduler on every XML file in a directory, and prints the times.
+func (r *request) runProfile(ctx context.Context, stdio *cli.IO) error {
 	entries, err := os.ReadDir(r.profile)
 	if err != nil {
 		return exit.Errorf(exit.NoInput, "cannot read the --profile directory: %w", err)
@@ -28,7 +28,7 @@ func (r *request) measure(ctx context.Context, stdio *cli.IO) error {
 		}
 		path := filepath.Join(r.profile, e.Name())
 		stdio.Printf("  * Testing %s ...", path)
-		took, err := r.timed(path)
+		took, err := r.timeScheduling(path)
 		if err != nil {
 			stdio.Printf(" failed\n")
 			return err
@@ -42,8 +42,8 @@ func isInput(name string) bool {
 	return strings.HasSuffix(name, ".xml") || strings.HasSuffix(name, ".xml.bz2") || strings.HasSuffix(name, ".xml.gz")
 }
 
-// timed reads one file, schedules it --repeat times, and returns the total time.
-func (r *request) timed(path string) (time.Duration, error) {
+// timeScheduling reads one file, schedules it --repeat times, and returns the total time.
+func (r *request) timeScheduling(path string) (time.Duration, error) {
 	start := time.Now()
 	doc, err := source.ReadFile(path)
 	if err != nil {

@@ -37,7 +37,7 @@ const (
 
 // Run is the program; see [cli.Program].
 func Run(ctx context.Context, stdio *cli.IO, args []string) int {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the inner call sets the value; the deferred one restores it
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(minMemoryLimit))
 	r, err := parse(args)
 	c := &cmdline.Call{IO: stdio, Tool: "crm_simulate"}
@@ -49,7 +49,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	case r.version:
 		cmdline.Version(stdio)
 	case r.profile != "":
-		err = r.measure(ctx, stdio)
+		err = r.runProfile(ctx, stdio)
 	default:
 		err = r.perform(ctx, stdio, args)
 	}
@@ -59,7 +59,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	return c.End(err)
 }
 
-// perform does one simulation from reading to printing.
+// perform runs one simulation: it reads the CIB, injects events, schedules, executes, saves, and prints.
 func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) error {
 	inPlaceFile, err := r.inPlaceFile(stdio.Getenv)
 	if err != nil {
@@ -72,8 +72,8 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	if err := check(root, stdio.Err); err != nil {
 		return err
 	}
-	present := time.Now()
-	now, original, err := r.effectiveTime(root, present)
+	wallClock := time.Now()
+	now, original, err := r.effectiveTime(root, wallClock)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	before := status.Unpack(root, now)
 	report.Before = r.view(before, now)
 	if len(r.changes) > 0 {
-		root, report.Events, err = simulate.Inject(r.withNewNodes(root, before), r.changes, present)
+		root, report.Events, err = simulate.Inject(r.withNewNodes(root, before), r.changes, wallClock)
 		if err != nil {
 			return err
 		}
@@ -96,13 +96,14 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 		return err
 	}
 	if r.run {
-		report.Plan = scheduler.ScheduleStatus(before, scheduler.Options{Sanitized: true, TransitionID: 1, PlanOnly: !r.execute && r.graph == "" && r.dot == ""})
+		needsGraph := r.execute || r.graph != "" || r.dot != ""
+		report.Plan = scheduler.ScheduleStatus(before, scheduler.Options{Sanitized: true, TransitionID: 1, PlanOnly: !needsGraph})
 		if err := r.saveGraphs(stdio, report.Plan); err != nil {
 			return err
 		}
 	}
 	if r.execute {
-		done := simulate.Execute(root, report.Plan.Graph, simulate.ExecuteOptions{At: present, Fail: r.fail, KeepGuests: true})
+		done := simulate.Execute(root, report.Plan.Graph, simulate.ExecuteOptions{At: wallClock, Fail: r.fail, KeepGuests: true})
 		report.Executed = &done
 		if !r.quiet {
 			report.After = r.view(status.Unpack(done.CIB, now), now)
@@ -116,13 +117,14 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	if err := r.save(stdio, inPlaceFile, root); err != nil {
 		return err
 	}
-	if report.Problem = stuckError(report.Plan, report.Executed); report.Problem != nil {
+	report.Problem = stuckError(report.Plan, report.Executed)
+	if report.Problem != nil {
 		defer fmt.Fprintln(stdio.Err, textStuck)
 	}
 	return errors.Join(r.print(stdio, &report, "crm_simulate "+strings.Join(args, " ")), report.Problem)
 }
 
-// withNewNodes configures the nodes that are to come online and are not there yet, as joining the cluster would.
+// withNewNodes adds to the configuration the unknown nodes that --node-up names, as joining the cluster would.
 func (r *request) withNewNodes(root *cib.Element, s *status.Status) *cib.Element {
 	for _, c := range r.changes {
 		nodes := root.Path("configuration", "nodes")
@@ -195,7 +197,7 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 	return root, err
 }
 
-// parse reads the file that was named.
+// parse reads and parses the CIB from --xml-file, or from standard input.
 func (r *request) parse(stdio *cli.IO) (*cib.Element, error) {
 	if st, err := os.Stat(r.file); err == nil {
 		setMemoryLimit(st.Size())
@@ -244,21 +246,21 @@ func check(root *cib.Element, messages io.Writer) error {
 	return nil
 }
 
-// effectiveTime is the time to plan for: -t, the moment a saved scheduler input was planned for
-// (attribute execution-date of the CIB, seconds since the epoch), or the present.
-func (r *request) effectiveTime(root *cib.Element, present time.Time) (at time.Time, original bool, err error) {
+// effectiveTime returns the time to simulate: that of -t, or else the execution-date of a saved scheduler input (original is then
+// true), or else the current time.
+func (r *request) effectiveTime(root *cib.Element, wallClock time.Time) (at time.Time, original bool, err error) {
 	if r.at != "" {
-		at, err = isotime.Parse(r.at, present)
+		at, err = isotime.Parse(r.at, wallClock)
 		return at, false, exit.With(exit.Usage, err)
 	}
 	if text, there := root.Lookup("execution-date"); there {
 		seconds, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return present, false, exit.Errorf(exit.DataErr, "the CIB's execution-date %q is not a number of seconds", text)
+			return wallClock, false, exit.Errorf(exit.DataErr, "the CIB's execution-date %q is not a number of seconds", text)
 		}
 		return time.Unix(seconds, 0).UTC(), true, nil
 	}
-	return present, false, nil
+	return wallClock, false, nil
 }
 
 func (r *request) view(s *status.Status, now time.Time) *display.View {
@@ -298,7 +300,7 @@ func (r *request) saveGraphs(stdio *cli.IO, plan *scheduler.Result) error {
 	return write(stdio, r.dot, b.Bytes())
 }
 
-// save writes a CIB; "" is nowhere and "-" standard output.
+// save writes a CIB to path, or to standard output for "-". It does nothing if path is "".
 func (r *request) save(stdio *cli.IO, path string, root *cib.Element) error {
 	if path == "" {
 		return nil
@@ -314,7 +316,7 @@ func write(stdio *cli.IO, path string, doc []byte) error {
 	if st, err := os.Stat(path); err == nil && !st.Mode().IsRegular() { // a pipe or /dev/null cannot be replaced
 		return exit.With(exit.IOErr, os.WriteFile(path, doc, 0o600))
 	}
-	return exit.With(exit.IOErr, source.WriteFile(path, doc)) // in place: pcs keeps its temporary files open
+	return exit.With(exit.IOErr, source.WriteFile(path, doc)) // overwrite, not rename: pcs keeps its temporary files open
 }
 
 // print writes the report to --output-to, or to standard output.

@@ -26,7 +26,7 @@ type printer struct {
 	view view
 }
 
-func (p printer) printf(format string, args ...any) { fmt.Fprintf(p.w, format, args...) } // a closed pipe is no concern of a listing
+func (p printer) printf(format string, args ...any) { fmt.Fprintf(p.w, format, args...) } // write errors, such as a closed pipe, are ignored
 
 // table prints virtual services with their real servers. info is nil if only one service was requested.
 func (p printer) table(info *table.Info, entries []table.Entry) {
@@ -165,8 +165,7 @@ func (p printer) counters(c table.Counters) string {
 	return b.String()
 }
 
-// largeNumber fits a number into eight characters, in thousands (K), millions
-// (M), thousands of millions (G) or beyond (T) if need be.
+// largeNumber fits a number into eight characters, with the suffix K, M, G or T (powers of 1000) if necessary.
 func largeNumber(n uint64, exact bool) string {
 	if n < 100_000_000 || exact {
 		return fmt.Sprintf("%8d", n)
@@ -179,7 +178,7 @@ func largeNumber(n uint64, exact bool) string {
 	return fmt.Sprintf("%7dT", n/1000)
 }
 
-// saved prints the table as commands.
+// saved prints the table as ipvsadm commands, which --restore can read.
 func (p printer) saved(entries []table.Entry) {
 	for _, e := range p.sorted(entries) {
 		key := saveKey(e.Key, p.serviceName(e.Key))

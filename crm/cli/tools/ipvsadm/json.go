@@ -92,7 +92,7 @@ type Connection struct {
 	Synced  bool `json:"synced,omitempty"`
 }
 
-// State reads the kernel; connections only when they are wanted.
+// State reads the kernel's IPVS state. The connection table, which can be large, is read only if connections is true.
 func (p Program) State(connections bool) (State, error) {
 	k, done, err := p.Open()
 	if err != nil {

@@ -45,7 +45,7 @@ func (r *resolver) port(protocol, name string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// name is the naming of listings without -n.
+// name formats an address and port with host and service names, for listings without -n.
 func (r *resolver) name(protocol string, end netip.AddrPort) string {
 	host := r.hostName(end.Addr())
 	port := strconv.Itoa(int(end.Port()))
@@ -78,7 +78,7 @@ func (r *resolver) hostName(a netip.Addr) string {
 	return name
 }
 
-// readServices reads lines "http 80/tcp www"; a file that is not there has none.
+// readServices maps "80/tcp" to "http" from a file in the format of /etc/services. A missing file yields an empty map.
 func readServices(path string) map[string]string {
 	ports := map[string]string{}
 	f, err := os.Open(path)

@@ -2,7 +2,7 @@ package ipvsadm
 
 import "strings"
 
-// verb is the one command of a command line.
+// verb is the command of an ipvsadm call, such as add-service. Each call has exactly one.
 type verb string
 
 // The commands, by their long options.
@@ -25,7 +25,7 @@ const (
 	version       verb = "version"
 )
 
-// argument reports whether an option takes a value.
+// argument says whether an option takes a value.
 type argument uint8
 
 const (
@@ -39,7 +39,7 @@ type option struct {
 	long  string
 	short byte
 	takes argument
-	verb  verb // "" for what is no command
+	verb  verb // the command that the option selects; "" for an ordinary option
 	// with lists the commands that accept the option.
 	with []verb
 	help string
@@ -49,7 +49,7 @@ var (
 	services = []verb{addService, editService}
 	servers  = []verb{addServer, editServer}
 	starting = []verb{startDaemon}
-	keyed    = []verb{addService, editService, deleteService, addServer, editServer, deleteServer, list, zero}
+	keyed    = []verb{addService, editService, deleteService, addServer, editServer, deleteServer, list, zero} // the commands that take a virtual service
 )
 
 // options lists all options of ipvsadm 1.31, in the order of the help.

@@ -18,19 +18,19 @@ import (
 
 // command is a parsed command line of ipvsadm. Which fields are set depends on do.
 type command struct {
-	do      verb
-	keyed   bool // a service was named
-	service table.Service
-	server  table.Server
-	timeout table.Timeouts
-	daemon  table.Daemon
-	show    view
+	do         verb
+	hasService bool // a virtual service was named
+	service    table.Service
+	server     table.Server
+	timeout    table.Timeouts
+	daemon     table.Daemon
+	show       view
 }
 
 // view holds the options of a listing.
 type view struct {
 	numeric, exact, nosort bool
-	what                   string // long option of what to list; "" is the table
+	what                   string // the long option that selects the listing, such as "stats"; "" lists the table
 	engine                 bool   // with connections: their persistence engine
 }
 
@@ -40,10 +40,10 @@ type Names struct {
 	Port func(protocol, name string) (uint16, error)
 }
 
-// Defaults of ipvsadm 1.31, as it was seen to set them; its manual and its help disagree.
+// These are the observed defaults of ipvsadm 1.31. Its manual and its help text disagree about them.
 const (
 	defaultPersistent = 360 * time.Second
-	defaultInterface  = "eth0" // the sync daemon's, with id 0
+	defaultInterface  = "eth0" // of the sync daemon
 )
 
 // maxWeight is the kernel's limit. Systole's own director has the lower limit table.MaxWeight.
@@ -102,61 +102,56 @@ type givenOption struct {
 	value  string
 }
 
-// split takes options apart as popt does: -lnc is -l -n -c, a value may follow
-// in the same word or the next, and the value of -p is there only if the next word
-// does not begin with a dash.
+// split separates options from other arguments, as the popt library does: -lnc is -l -n -c, and a value may follow in the same
+// word or the next. An optional value (-p) is taken from the next word only if that does not begin with a dash.
 func split(args []string) (given []givenOption, rest []string, err error) {
 	for i := 0; i < len(args); i++ {
 		word := args[i]
-		next := func() (string, bool) {
-			if i+1 < len(args) {
-				i++
-				return args[i], true
-			}
-			return "", false
-		}
-		value := func(o *option, attached string, has bool) error {
+		// addOption records an option. If its value is in the next word, it consumes that word by advancing i.
+		addOption := func(o *option, attached string, hasValue bool) error {
 			g := givenOption{o, attached}
 			switch {
-			case o.takes == noValue && has:
+			case o.takes == noValue && hasValue:
 				return fmt.Errorf("--%s takes no value", o.long)
-			case o.takes == requiredValue && !has:
-				if g.value, has = next(); !has {
+			case o.takes == requiredValue && !hasValue:
+				if i+1 == len(args) {
 					return fmt.Errorf("--%s needs a value", o.long)
 				}
-			case o.takes == optionalValue && !has && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"):
-				g.value, _ = next()
+				i++
+				g.value = args[i]
+			case o.takes == optionalValue && !hasValue && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"):
+				i++
+				g.value = args[i]
 			}
 			given = append(given, g)
 			return nil
 		}
 		switch {
 		case strings.HasPrefix(word, "--") && len(word) > 2:
-			name, attached, has := strings.Cut(word[2:], "=")
+			name, attached, hasValue := strings.Cut(word[2:], "=")
 			o := byLong(name)
 			if o == nil {
 				return nil, nil, fmt.Errorf("unknown option --%s", name)
 			}
-			if err := value(o, attached, has); err != nil {
+			if err := addOption(o, attached, hasValue); err != nil {
 				return nil, nil, err
 			}
 		case strings.HasPrefix(word, "-") && len(word) > 1:
-			for rest := word[1:]; rest != ""; {
-				o := byShort(rest[0])
+			for letters := word[1:]; letters != ""; {
+				o := byShort(letters[0])
 				if o == nil {
-					return nil, nil, fmt.Errorf("unknown option -%s", rest[:1])
+					return nil, nil, fmt.Errorf("unknown option -%s", letters[:1])
 				}
-				attached, has := strings.TrimPrefix(rest[1:], "="), len(rest) > 1 && o.takes == requiredValue
-				if rest = rest[1:]; has {
-					rest = ""
-				} else {
-					attached = ""
+				letters = letters[1:]
+				attached, hasValue := "", letters != "" && o.takes == requiredValue
+				if hasValue { // the rest of the word is the value, as in -w5
+					attached, letters = strings.TrimPrefix(letters, "="), ""
 				}
-				if o.takes == optionalValue && rest != "" { // more option letters follow, so there is no value
+				if o.takes == optionalValue && letters != "" { // more option letters follow, so there is no value
 					given = append(given, givenOption{o, ""})
 					continue
 				}
-				if err := value(o, attached, has); err != nil {
+				if err := addOption(o, attached, hasValue); err != nil {
 					return nil, nil, err
 				}
 			}
@@ -187,7 +182,7 @@ func (c *command) fill(values map[string]string, names Names) error {
 	if err := c.key(values, names); err != nil {
 		return err
 	}
-	if needs := c.do != list && c.do != zero && slices.Contains(keyed, c.do); needs && !c.keyed {
+	if needsService := c.do != list && c.do != zero && slices.Contains(keyed, c.do); needsService && !c.hasService {
 		return fmt.Errorf("--%s needs a virtual service: -t, -u, --sctp-service or -f", c.do)
 	}
 	switch c.do {
@@ -208,7 +203,7 @@ func (c *command) fill(values map[string]string, names Names) error {
 			}
 		}
 		c.show.engine = c.show.what == "connection" && has("persistent-conn")
-		if c.keyed && slices.Contains([]string{"connection", "timeout", "daemon"}, c.show.what) {
+		if c.hasService && slices.Contains([]string{"connection", "timeout", "daemon"}, c.show.what) {
 			return fmt.Errorf("--%s cannot be used with a virtual service", c.show.what)
 		}
 	}
@@ -217,7 +212,7 @@ func (c *command) fill(values map[string]string, names Names) error {
 
 var protocols = map[string]table.Protocol{"tcp-service": table.TCP, "udp-service": table.UDP, "sctp-service": table.SCTP}
 
-// key reads the virtual service.
+// key parses the option that names the virtual service (-t, -u, --sctp-service or -f) into c.service.Key.
 func (c *command) key(values map[string]string, names Names) error {
 	_, v6 := values["ipv6"]
 	for option, protocol := range protocols {
@@ -225,21 +220,21 @@ func (c *command) key(values map[string]string, names Names) error {
 		if !ok {
 			continue
 		}
-		if c.keyed {
+		if c.hasService {
 			return errors.New("two virtual services were specified: use only one")
 		}
 		addr, port, err := names.endpoint(protocol.String(), text)
 		if err != nil {
 			return fmt.Errorf("--%s %s: %w", option, text, err)
 		}
-		c.keyed, c.service.Key = true, table.AddrKey(protocol, netip.AddrPortFrom(addr, port))
+		c.hasService, c.service.Key = true, table.AddrKey(protocol, netip.AddrPortFrom(addr, port))
 	}
 	text, ok := values["fwmark-service"]
-	if ok && c.keyed {
+	if ok && c.hasService {
 		return errors.New("two virtual services were specified: use only one")
 	}
 	if !ok {
-		if v6 && !c.keyed {
+		if v6 && !c.hasService {
 			return errors.New("-6 applies only to a firewall mark: add -f")
 		}
 		return nil
@@ -252,7 +247,7 @@ func (c *command) key(values map[string]string, names Names) error {
 	if v6 {
 		family = table.IPv6
 	}
-	c.keyed, c.service.Key = true, table.MarkKey(uint32(mark), family)
+	c.hasService, c.service.Key = true, table.MarkKey(uint32(mark), family)
 	return nil
 }
 
@@ -386,25 +381,21 @@ func (c *command) fillDaemon(values map[string]string) (err error) {
 		return err
 	}
 	d.Interface = cmp.Or(values["mcast-interface"], defaultInterface)
-	number := func(option string, most int, set func(int)) {
-		text, ok := values[option]
-		if !ok || err != nil {
-			return
+	var port int
+	for _, o := range []struct {
+		name  string
+		limit int
+		to    *int
+	}{{"syncid", 255, &d.ID}, {"sync-maxlen", 65535, &d.MaxLen}, {"mcast-port", 65535, &port}, {"mcast-ttl", 255, &d.TTL}} {
+		if text, ok := values[o.name]; ok {
+			n, err := strconv.Atoi(text)
+			if err != nil || n < 0 || n > o.limit {
+				return fmt.Errorf("--%s %s: expected a number from 0 to %d", o.name, text, o.limit)
+			}
+			*o.to = n
 		}
-		n, bad := strconv.Atoi(text)
-		if bad != nil || n < 0 || n > most {
-			err = fmt.Errorf("--%s %s: expected a number from 0 to %d", option, text, most)
-			return
-		}
-		set(n)
 	}
-	number("syncid", 255, func(n int) { d.ID = n })
-	number("sync-maxlen", 65535, func(n int) { d.MaxLen = n })
-	number("mcast-port", 65535, func(n int) { d.Port = uint16(n) })
-	number("mcast-ttl", 255, func(n int) { d.TTL = n })
-	if err != nil {
-		return err
-	}
+	d.Port = uint16(port)
 	if text, ok := values["mcast-group"]; ok {
 		if d.Group, err = netip.ParseAddr(text); err != nil || !d.Group.IsMulticast() {
 			return fmt.Errorf("--mcast-group %s: not a multicast address", text)

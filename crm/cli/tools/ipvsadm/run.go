@@ -40,7 +40,7 @@ type Kernel interface {
 	Info() (table.Info, error)
 }
 
-// Program is ipvsadm on a kernel.
+// Program is the ipvsadm program with its dependencies, which tests replace.
 type Program struct {
 	// Open connects to the kernel; close is called at the end.
 	Open func() (k Kernel, close func(), err error)
@@ -173,7 +173,7 @@ func (p Program) list(w io.Writer, k Kernel, c command) error {
 	if err != nil {
 		return err
 	}
-	if c.keyed {
+	if c.hasService {
 		entries = slices.DeleteFunc(entries, func(e table.Entry) bool { return e.Key != c.service.Key })
 		if len(entries) == 0 {
 			return fmt.Errorf("%s: %w", c.service.Key, errNoService)
@@ -199,7 +199,7 @@ func change(k Kernel, c command) error {
 	case clearTable:
 		return k.Clear()
 	case zero:
-		if c.keyed {
+		if c.hasService {
 			return k.Zero(&c.service.Key)
 		}
 		return k.Zero(nil)
@@ -213,11 +213,11 @@ func change(k Kernel, c command) error {
 	return k.Apply(table.Op{Verb: ops[c.do], Service: c.service, Server: c.server})
 }
 
-// maxTable bounds a saved table: some 100,000 servers.
+// maxTable is the size limit in bytes for the input of --restore, enough for about 100,000 servers.
 const maxTable = 16 << 20
 
-// restore reads commands, one on a line, and stops at the first that fails, as
-// the rest was written to follow it. Empty lines and comments are skipped.
+// restore executes the commands on standard input, one per line, and skips empty lines and comments. It stops at the first
+// failure, because later commands may depend on it.
 func (p Program) restore(stdio *cli.IO, k Kernel) error {
 	text, err := io.ReadAll(io.LimitReader(stdio.In, maxTable+1))
 	if err != nil || len(text) > maxTable {
