@@ -18,7 +18,7 @@ type directorStatus struct {
 	control.Status
 	// Node is the node on which the director runs; absent if a local director was queried directly, without the daemon.
 	Node string `json:"node,omitempty"`
-	here bool
+	here bool   // the director runs on this node
 }
 
 // directorTimeout limits one query to a director's process.
@@ -38,15 +38,15 @@ func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
 	return []directorStatus{{Status: st, here: true}}, nil
 }
 
-// clusterDirectors returns all directors, those on this node first; without a daemon, only those. It warns of each node
-// or director that does not respond. If that is a local director, the command also fails.
+// clusterDirectors returns all directors, those on this node first. If the daemon is not running, it returns only the local
+// ones. It warns of each node or director that does not respond. If a local director does not respond, the command also fails.
 func clusterDirectors(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
-	nodes, alone, err := c.Directors(ctx)
+	nodes, localOnlyWarning, err := c.Directors(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if alone != "" {
-		c.Warn("%s", alone)
+	if localOnlyWarning != "" {
+		c.Warn("%s", localOnlyWarning)
 	}
 	all := []directorStatus{}
 	for i, n := range nodes {
@@ -56,7 +56,7 @@ func clusterDirectors(ctx context.Context, c *shell.Call) ([]directorStatus, err
 		}
 		for _, s := range n.Silent {
 			c.Warn("director %s on %s is not responding: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
-			if i == 0 {
+			if i == 0 { // this node
 				err = exit.With(exit.NotRunning, shell.ErrStatusOnly)
 			}
 		}

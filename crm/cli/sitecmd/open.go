@@ -46,6 +46,7 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 		return site.Site{}, exit.Errorf(exit.NoSuch, "this machine has no web site; set one up with crm template lamp-pair --apply")
 	}
 	served, err := setup.ReadServed(local.Read)
+	// param returns a resource parameter, and resolves a secret through the daemon. It collects failures in err.
 	param := func(r effective.Resource, name string) string {
 		value := view.Params(r, nil)[name]
 		if value != secret.Reference {
@@ -80,11 +81,11 @@ func (r siteResources) StopWeb(ctx context.Context) error {
 	return r.run(ctx, "resource stop "+r.servers())
 }
 func (r siteResources) StartWeb(ctx context.Context) error {
-	var unshared error
+	var shareErr error
 	if r.lamp.IsFarm {
-		unshared = local.CarryOut(ctx, r.call.Source, r.lamp.Share())
+		shareErr = local.CarryOut(ctx, r.call.Source, r.lamp.Share())
 	}
-	return errors.Join(unshared, r.run(ctx, "resource start "+r.servers()))
+	return errors.Join(shareErr, r.run(ctx, "resource start "+r.servers()))
 }
 func (r siteResources) ReloadWeb(ctx context.Context) error { return r.run(ctx, "resource reload web") }
 

@@ -65,9 +65,10 @@ func siteSchedule(ctx context.Context, c *shell.Call) error {
 	case mode == "now" && !schedule.Exists():
 		return exit.Errorf(exit.NoSuch, "no backups are scheduled; run crm site schedule DIRECTORY")
 	case mode == "now", schedule.Due(c.Now().Local()), !schedule.HasFailed() && lastBackupIsGone(ctx, c, schedule):
-		return onSite(func(ctx context.Context, c *shell.Call, s site.Site) error {
-			return followSchedule(ctx, c, s, schedule)
-		})(ctx, c)
+		backUp := onSite(func(ctx context.Context, c *shell.Call, s site.Site) error {
+			return runScheduledBackup(ctx, c, s, schedule)
+		})
+		return backUp(ctx, c)
 	}
 	return nil
 }
@@ -87,7 +88,7 @@ func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 		return exit.Errorf(exit.Usage, "%q is not an absolute path such as /var/backups/site", c.Args[0])
 	}
 	schedule.Directory = filepath.Clean(c.Args[0])
-	return onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
+	begin := onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
 		if err := requireOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
 			return err
 		}
@@ -97,10 +98,12 @@ func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 		}
 		schedule.Remote = site.IsRemote(schedule.Directory)
 		return setSchedule(ctx, c, schedule)
-	})(ctx, c)
+	})
+	return begin(ctx, c)
 }
 
-func followSchedule(ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule) error {
+// runScheduledBackup makes one backup, and records its success or failure in the CIB.
+func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule) error {
 	attempt, failure := attemptBackup(ctx, c, s, schedule)
 	if failure == nil {
 		c.IO.Printf("The backup is in %s.\n", attempt.Detail)

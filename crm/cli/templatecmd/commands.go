@@ -21,15 +21,15 @@ import (
 
 // Commands returns the subcommands of crm template: list, show, and one for each template and each example.
 func Commands() []*shell.Command {
-	var each []*shell.Command
+	var perTemplate []*shell.Command
 	for _, t := range builtin.Templates {
-		each = append(each, templateCommand(t))
+		perTemplate = append(perTemplate, templateCommand(t))
 	}
 	for _, e := range examples.All {
-		each = append(each, exampleCommand(e))
+		perTemplate = append(perTemplate, exampleCommand(e))
 	}
 	var names []string
-	for _, c := range each {
+	for _, c := range perTemplate {
 		names = append(names, c.Name)
 	}
 	return append([]*shell.Command{
@@ -39,7 +39,7 @@ func Commands() []*shell.Command {
 			Min: 1, Max: 1, Shows: shell.Shows(templateShow, printTemplate),
 			Complete: shell.ByPosition(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
 		},
-	}, each...)
+	}, perTemplate...)
 }
 
 func newCommand(name, short string, variables []form.Variable) *shell.Command {
@@ -50,7 +50,6 @@ func newCommand(name, short string, variables []form.Variable) *shell.Command {
 	return &shell.Command{Name: name, Short: short, Max: -1, Harmless: true, Complete: shell.Words(words...)}
 }
 
-// exampleCommand returns the command that writes an adapted example.
 func exampleCommand(e *examples.Example) *shell.Command {
 	variables := e.Variables()
 	c := newCommand(e.Name, e.Short, variables)
@@ -240,8 +239,8 @@ func prompter(ctx context.Context, c *shell.Call) form.Prompter {
 			c.PrintError(wrong)
 		} else {
 			fmt.Fprintf(c.IO.Err, "%s: %s (%s)\n", v.Name, v.Meaning, v.Kind())
-			for _, price := range v.Tradeoffs {
-				fmt.Fprintln(c.IO.Err, "  "+price)
+			for _, tradeoff := range v.Tradeoffs {
+				fmt.Fprintln(c.IO.Err, "  "+tradeoff)
 			}
 		}
 		if def != "" {

@@ -27,7 +27,7 @@ type session struct {
 	*shell.Call
 	client   *api.Client
 	status   api.Status
-	template *template.Template // for the one site that is meant
+	template *template.Template // bound to the site that the command is about
 	task     templateTask
 	choices  []form.Choice
 	asked    []string // the variables that a person has answered
@@ -66,7 +66,8 @@ func newSession(ctx context.Context, c *shell.Call, t *template.Template, task t
 		err := s.inspectCluster(ctx, q)
 		return s.Cluster, err
 	}
-	if s.template, err = t.ForSite(answers, s.Cluster, s.recordingPrompter(ctx), reinspect); err != nil || s.template == t {
+	s.template, err = t.ForSite(answers, s.Cluster, s.recordingPrompter(ctx), reinspect)
+	if err != nil || s.template == t { // only a named site needs another inspection
 		return s, err
 	}
 	return s, s.inspectCluster(ctx, s.template.Questions())
@@ -127,20 +128,20 @@ func (s *session) inspectWhenIdle(ctx context.Context, q inspect.Questions) ([]i
 	notified := false
 	for {
 		machines, err := inspect.Cluster(ctx, s.client, q)
-		busy := slices.IndexFunc(machines, func(m inspect.Machine) bool { return m.Busy })
+		busyIndex := slices.IndexFunc(machines, func(m inspect.Machine) bool { return m.Busy })
 		unresponsive := len(machines) == 2 && slices.ContainsFunc(machines, func(m inspect.Machine) bool { return m.Error != "" })
 		if !unresponsive {
 			lastResponse = time.Now()
 		}
 		mayAnswer := unresponsive && time.Since(lastResponse) < responseTimeout
 		switch {
-		case err != nil || busy < 0 && !mayAnswer:
+		case err != nil || busyIndex < 0 && !mayAnswer:
 			return machines, err
-		case busy < 0: // an unresponsive machine may still answer
+		case busyIndex < 0: // an unresponsive machine may still answer
 		case time.Since(began) > busyTimeout:
-			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busy].Node)
+			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busyIndex].Node)
 		case !notified:
-			s.Info("waiting for crm template on %s", machines[busy].Node)
+			s.Info("waiting for crm template on %s", machines[busyIndex].Node)
 			notified = true
 		}
 		select {

@@ -43,8 +43,8 @@ func (s *session) runWork(ctx context.Context, w template.Work, commit func() er
 	return s.runSteps(ctx, w.After)
 }
 
-// undo runs the steps, even after an interrupt, but only if the site is known to have the same resources as before. A
-// commit that reported an error may still have taken effect.
+// undo runs the undo steps after a failure, even after an interrupt. A commit that reported an error may still have taken
+// effect, and must then not be undone. So the steps run only if the CIB shows that the site has the same resources as before.
 func (s *session) undo(ctx context.Context, steps []template.Step) error {
 	if steps == nil {
 		return nil

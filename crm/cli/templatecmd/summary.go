@@ -58,7 +58,6 @@ func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
 }
 
-// isUnmet reports whether a condition is false or unknown.
 func isUnmet(c forecast.Condition) bool {
 	return c.Status != forecast.ConditionTrue && c.Status != forecast.ConditionNotChecked
 }
@@ -113,7 +112,7 @@ func (s *session) serviceOf(ctx context.Context, site template.Site) (catalog.Se
 	return v, now, found
 }
 
-// printDrillHint says how to test a failover. crm cluster drill cannot move an address that follows a primary.
+// printDrillHint prints how to test a failover. crm cluster drill cannot move a virtual IP that follows a database's primary.
 func (s *session) printDrillHint(ctx context.Context, site template.Site) {
 	v, now, found := s.serviceOf(ctx, site)
 	if !found {

@@ -40,7 +40,7 @@ func (s *session) printValues() {
 		if len(c.Value) > maxColumnWidth {
 			gap = "  "
 		}
-		if slices.Contains(s.asked, c.Name) { // the first answers come before the other values are chosen
+		if slices.Contains(s.asked, c.Name) { // an early prompt, such as for name, would otherwise show as "command line"
 			c.Origin = form.FromUser
 		}
 		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, redact.Text(c.Value), gap, c.Origin)
@@ -88,21 +88,21 @@ func (s *session) printPlan(site template.Site, plan template.Plan) {
 // apply prepares this machine, and loads the site if it is then ready. secrets are the passwords that the site needs.
 func (s *session) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
-	prepared := plan.Steps[here] == nil // before this run
+	wasPrepared := plan.Steps[here] == nil // this machine needed no steps when the command began
 	script := site.Script()
 	switch {
 	case s.DryRun():
 		s.printPlan(site, plan)
 		return nil
-	case !slices.Contains(site.Members(), here) && prepared && len(plan.Steps) > 0:
+	case !slices.Contains(site.Members(), here) && wasPrepared && len(plan.Steps) > 0:
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, site.Nodes)
-	case !prepared || plan.LoadsOn(here):
+	case !wasPrepared || plan.LoadsOn(here):
 		s.printPlan(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
 			return err
 		}
 		question := "Run these steps on " + here + " now (y/n)? "
-		if prepared && plan.Handover == nil {
+		if wasPrepared && plan.Handover == nil {
 			question = "The machines are prepared. Load the configuration now (y/n)? "
 		}
 		if err := s.Confirm(ctx, question); err != nil {
@@ -128,7 +128,7 @@ func (s *session) apply(ctx context.Context, site template.Site, plan template.P
 		}
 	}
 	loads := plan.LoadsOn(here)
-	if prepared && !loads {
+	if wasPrepared && !loads {
 		s.IO.Printf("%s is already set up; nothing changed.\n", here)
 	}
 	switch {
@@ -145,7 +145,7 @@ func (s *session) apply(ctx context.Context, site template.Site, plan template.P
 		if err := s.checkRunning(ctx, site); err != nil {
 			return err
 		}
-		if prepared {
+		if wasPrepared {
 			s.printDone()
 		} else {
 			s.printJoinSummary(ctx, site)
@@ -271,7 +271,8 @@ func (s *session) load(ctx context.Context, site template.Site, plan template.Pl
 	return s.checkRunning(ctx, site)
 }
 
-// checkRunning returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
+// checkRunning returns an error unless each required resource of the site, including its fence devices, is running. Most may run
+// on any node; the servers of a farm's extra machine must run on this one.
 func (s *session) checkRunning(ctx context.Context, site template.Site) error {
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
@@ -285,8 +286,10 @@ func (s *session) checkRunning(ctx context.Context, site template.Site) error {
 	for _, n := range now.Nodes {
 		for _, r := range n.Active {
 			active := &now.Resources[r]
-			counts := !active.Failed && (n.Name == s.Here || !slices.Contains(here, active.BaseID))
-			stopped = slices.DeleteFunc(stopped, func(id string) bool { return counts && id == active.BaseID })
+			onAcceptableNode := n.Name == s.Here || !slices.Contains(here, active.BaseID)
+			if !active.Failed && onAcceptableNode {
+				stopped = template.Without(stopped, []string{active.BaseID})
+			}
 		}
 	}
 	if len(stopped) > 0 {

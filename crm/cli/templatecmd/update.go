@@ -92,7 +92,7 @@ func (s *session) updateHere(ctx context.Context, update template.Update) (err e
 	if err := s.inspectCluster(ctx, update.To.Questions(s.Cluster)); err != nil {
 		return err
 	}
-	s.DirectorStates, _ = s.client.Directors(ctx) // without an answer, every real server counts as live
+	s.DirectorStates, _ = s.client.Directors(ctx) // if this fails, lvs-pair assumes that every real server is up
 	u := plannedUpdate{Update: update, app: s.applicationOf(update)}
 	if u.UpdatePlan, err = u.Plan(s.Cluster); err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
@@ -106,7 +106,8 @@ func (s *session) updateHere(ctx context.Context, update template.Update) (err e
 	if err := s.Confirm(ctx, "Make these changes on "+s.Here+" now (y/n)? "); err != nil {
 		return err
 	}
-	if first, _ := u.app.describe(); first != nil { // a lost ssh session must not leave a conversion half done
+	// Only a conversion of WordPress has work before the steps. A lost ssh session must not leave it half done.
+	if conversion, _ := u.app.describe(); conversion != nil {
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
 	}
@@ -231,19 +232,19 @@ func (s *session) applyRevisions(ctx context.Context, revisions []template.Revis
 	if revisions == nil {
 		return nil
 	}
-	kept := filepath.Join(backupDir, s.Now().Format("20060102-150405"))
+	backup := filepath.Join(backupDir, s.Now().Format("20060102-150405"))
 	for _, r := range revisions {
 		if current, err := local.Read(r.Path); err != nil || current != r.Before {
 			return exit.Errorf(exit.Old, "nothing was changed: %s has been edited in the meantime; run the command again", r.Path)
 		}
-		copied := filepath.Join(kept, r.Path)
+		copied := filepath.Join(backup, r.Path)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(copied), 0o700), rewrite(copied, r.Before)); err != nil {
 			return err
 		}
 	}
 	err := writeRevisions(ctx, revisions)
 	if err == nil {
-		s.IO.Printf("Done: update the files; the old ones are in %s.\n", kept)
+		s.IO.Printf("Done: update the files; the old ones are in %s.\n", backup)
 		return nil
 	}
 	for _, r := range revisions {

@@ -37,7 +37,8 @@ func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secre
 	return secretsOf(effective.Read(base.Root(), c.Now())), found, verify.Error(found)
 }
 
-// relevantFindings drops the findings about failover if the cluster has fence devices, which the offline CIB lacks.
+// relevantFindings drops the findings about failover if the real cluster has fence devices. Those findings would be wrong,
+// because the site was verified in an empty CIB without the devices.
 func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify.Finding {
 	misjudged := func(f verify.Finding) bool { return cluster.HasFenceDevices && f.Rank == verify.AboutFailover }
 	return slices.DeleteFunc(slices.Clone(found), misjudged)

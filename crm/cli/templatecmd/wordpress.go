@@ -34,6 +34,7 @@ func archiveOf(steps []template.Step) (archive string) {
 	return archive
 }
 
+// stageNewSite unpacks and configures WordPress in lamp.Staging, from where a later step copies it to the storage.
 func (s *session) stageNewSite(ctx context.Context, planned template.Site, archive string) error {
 	core, err := s.fetchCore(ctx, archive)
 	if err != nil {
@@ -77,7 +78,7 @@ func (a webApplication) describe() (first, last []string) {
 // beforeFiles converts the site to other WordPress files, if the update asks for that. The site keeps running.
 func (a webApplication) beforeFiles(ctx context.Context) error {
 	s, u := a.s, a.change
-	how, converts := u.Conversion()
+	conversion, converts := u.Conversion()
 	if !converts {
 		return nil
 	}
@@ -100,8 +101,8 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 		c.Package, c.Settings, err = s.packagedSite(ctx)
 		c.Core = c.Package
 	}
-	if err == nil && how.Archive != "" {
-		c.Core, err = s.fetchCore(ctx, how.Archive)
+	if err == nil && conversion.Archive != "" {
+		c.Core, err = s.fetchCore(ctx, conversion.Archive)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)

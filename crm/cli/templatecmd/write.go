@@ -69,7 +69,7 @@ func writeSite(c *shell.Call, site template.Output, output string, force bool) e
 	return nil
 }
 
-// writeWithMode keeps a file private, except for a PHP script: PHP's user must be able to read a copy of that.
+// writeWithMode writes a private file. Only a PHP script is made world-readable, for the web server's user.
 func writeWithMode(f template.File) error {
 	if err := source.WriteFile(f.Path, []byte(f.Text)); err != nil {
 		return err

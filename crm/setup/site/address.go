@@ -74,7 +74,8 @@ func rewriteConfig(dir *os.Root, text string) error {
 	return dir.Rename(next, configFile)
 }
 
-// addressAfterRestore returns the URL for a restored site: the current one, whatever the backup has.
+// addressAfterRestore returns the URL for a restored site. The URL in the backup is ignored: the site keeps its current one, or
+// gets the HTTPS URL if the site or the backup has a certificate.
 func (s Site) addressAfterRestore() string {
 	if s.HasCertificate() || exists(s.path(incomingDir, tlsDir)) {
 		return s.secureURL()

@@ -33,7 +33,8 @@ const (
 
 var errTooLarge = errors.New("it is too large")
 
-// FetchCore unpacks an archive, which is a file or a URL. It replaces the directory work, which the caller removes.
+// FetchCore unpacks a WordPress archive, which is a file or a URL, below the directory work. It first deletes what work
+// contains. The caller removes work afterwards.
 func FetchCore(ctx context.Context, archive, work string) (Core, error) {
 	packed, err := readArchive(ctx, archive)
 	if err != nil {
@@ -46,7 +47,8 @@ func FetchCore(ctx context.Context, archive, work string) (Core, error) {
 	if err := extract(ctx, packed, dir); err != nil {
 		return Core{}, exit.Errorf(exit.DataErr, "%s cannot be unpacked in %s: %w; download it again, or specify another archive", archive, work, err)
 	}
-	if entries, _ := os.ReadDir(dir); len(entries) == 1 { // ReadCore reports an error
+	// Releases have one top-level directory, such as wordpress/. If dir cannot be read, ReadCore reports that.
+	if entries, _ := os.ReadDir(dir); len(entries) == 1 {
 		dir = filepath.Join(dir, entries[0].Name())
 	}
 	core, err := ReadCore(dir)
@@ -167,7 +169,8 @@ func (x *extractor) xz(ctx context.Context, packed io.Reader) error {
 }
 
 func (x *extractor) tar(plain io.Reader) error {
-	for archive := tar.NewReader(plain); ; {
+	archive := tar.NewReader(plain)
+	for {
 		h, err := archive.Next()
 		switch {
 		case err == io.EOF:

@@ -32,7 +32,7 @@ func validUntil(c tls.Certificate) time.Time {
 	return website.ValidUntil(chain)
 }
 
-// isMisordered reports whether a key belongs to a later certificate of a chain than the first.
+// isMisordered reports whether key belongs to a certificate in the chain other than the first, where it must be.
 func isMisordered(chain, key []byte) bool {
 	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := tls.X509KeyPair(rest, key); err == nil {
@@ -50,8 +50,8 @@ func (s Site) checkTrust(c tls.Certificate) error {
 		return nil
 	}
 	lacksIntermediate := len(c.Certificate) == 1 && c.Leaf.IssuingCertificateURL != nil
-	present, err := tls.LoadX509KeyPair(s.path(tlsDir, chainFile), s.path(tlsDir, keyFile))
-	replacesTrusted := err == nil && distrust(present) == nil
+	current, err := tls.LoadX509KeyPair(s.path(tlsDir, chainFile), s.path(tlsDir, keyFile))
+	replacesTrusted := err == nil && distrust(current) == nil
 	if lacksIntermediate || replacesTrusted {
 		return fmt.Errorf("%w; to use it regardless, run crm -F", why)
 	}
@@ -69,7 +69,9 @@ const (
 func (s Site) renewalOption(options []string) string {
 	renewal, err := os.ReadFile(s.path(certbotDir, "renewal", lineage+".conf"))
 	defaults, _ := os.ReadFile(certbotDefaults) // it is optional
-	if err == nil && authorityIn(asOptions(string(renewal))) != authorityIn(append(asOptions(string(defaults)), options...)) {
+	currentCA := authorityIn(asOptions(string(renewal)))
+	requestedCA := authorityIn(append(asOptions(string(defaults)), options...))
+	if err == nil && currentCA != requestedCA {
 		return "--force-renewal"
 	}
 	return "--keep-until-expiring"

@@ -40,7 +40,7 @@ type Incomplete struct{ archive, defect string }
 
 func (e Incomplete) Error() string { return e.archive + " is written, but " + e.defect }
 
-// Backup writes an archive while the site runs. The database is saved first, so that every upload that it names is included.
+// Backup writes an archive while the site runs. It dumps the database first, so that every upload in the dump is included.
 func (s Site) Backup(ctx context.Context, archive string) error {
 	dir, err := realPath(filepath.Dir(archive))
 	if err != nil {
@@ -119,7 +119,7 @@ func (s Site) overlongPath(names []string) (found string) {
 // tarSawChanges is tar's exit status if files were written while it read them.
 const tarSawChanges = 1
 
-// saveDatabases dumps all databases and accounts into dir. gap says what the site's database lacks; see [Site.currentGap].
+// saveDatabases dumps all databases and accounts into dir. gap says what the site's database lacks ("it lacks wp_posts").
 func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ error) {
 	db, err := s.connect(ctx)
 	if err != nil {
@@ -150,7 +150,7 @@ func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ erro
 	return "", nil
 }
 
-// Restore replaces the site with a backup: an archive, an unpacked one, or what an earlier replacement has kept.
+// Restore replaces the site with a backup: an archive, an unpacked archive, or a previous-* directory of replaced content.
 func (s Site) Restore(ctx context.Context, backup string) error {
 	backup, err := realPath(backup)
 	if err != nil {
@@ -178,7 +178,7 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 	}})
 }
 
-// dropAllButSite takes the other databases and the owner's directories out of an unpacked backup.
+// dropAllButSite deletes the other databases and the administrator's own directories from an unpacked backup, for --only-site.
 func dropAllButSite(incoming string) error {
 	if isInPlaceBackup(incoming) {
 		return exit.Errorf(exit.Usage,
@@ -198,7 +198,7 @@ func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	if isBackup(backup) {
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
 	}
-	overlong := strings.Repeat("?", maxPath+1) + "*"
+	overlong := strings.Repeat("?", maxPath+1) + "*" // a tar pattern for any path longer than maxPath
 	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong, "-xf", backup, "-C", incoming)
 	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
 	if err := run(tar); err != nil {
@@ -234,7 +234,8 @@ func secureUnpacked(incoming string) error {
 	return nil
 }
 
-// writeLarge makes a file that only root can read, whole or not at all. It writes large blocks, because each write may be synchronous.
+// writeLarge writes a file atomically; only root can read it. It buffers large blocks, because the storage may be mounted with
+// the option sync, which makes each write slow.
 func writeLarge(path string, write func(io.Writer) error) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)))
 	if err != nil {

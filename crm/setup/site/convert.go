@@ -17,8 +17,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one
-// that has its own copy of WordPress on the shared storage. See DESIGN.md.
+// This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one that has
+// its own copy of WordPress on the shared storage. It also replaces that copy from another archive. The new files are first
+// staged in the directory "incoming", and then renamed into place.
 
 // agentSecrets is the file in which the wordpress agent keeps the salts that sign login cookies.
 const agentSecrets = "/run/systole-wordpress/wordpress.php"
@@ -27,9 +28,9 @@ const agentSecrets = "/run/systole-wordpress/wordpress.php"
 type Conversion struct {
 	Core     Core   // the release that the site is to run
 	Package  Core   // the distribution's release that it runs now; zero for an own site
-	Settings string // the owner's settings for the package
+	Settings string // the path of the packaged site's settings file
 	URL      string
-	Keep     string // a new directory for a dump, and for files that are replaced
+	Keep     string // a new directory that receives a backup of the database and of the replaced files
 }
 
 func (c Conversion) leavesPackage() bool { return c.Package != Core{} }
@@ -190,8 +191,8 @@ func (s Site) convertBackup(ctx context.Context) error {
 	if err := core.copyTo(ctx, s.wordpressIn(incoming)); err != nil {
 		return err
 	}
-	present := readSettings(s.templateConfig(s.Dir))
-	config := wpConfig{account: newAccount(), prefix: cmp.Or(present["table_prefix"], s.TablePrefix), salts: present, settings: s.path(settingsFile)}
+	currentSettings := readSettings(s.templateConfig(s.Dir))
+	config := wpConfig{account: newAccount(), prefix: cmp.Or(currentSettings["table_prefix"], s.TablePrefix), salts: currentSettings, settings: s.path(settingsFile)}
 	if account, _ := s.accountIn(s.Dir); account.check() == nil { // an empty site has none
 		config.account = account
 	}

@@ -70,7 +70,8 @@ func ReadCore(dir string) (Core, error) {
 	return c, err
 }
 
-// names lists the release's top-level files, without content and settings. wp-includes is last, because it has the version.
+// names lists the release's top-level entries, without content and settings. wp-includes comes last: it has the version number,
+// so an interrupted replacement does not look complete.
 func (c Core) names() (names []string, err error) {
 	entries, err := os.ReadDir(c.dir)
 	for _, e := range entries {
@@ -113,7 +114,8 @@ func (c Core) resolveLinks(ctx context.Context, copied string) error {
 	})
 }
 
-// giveToPHP hands a tree that only root could reach to the web server's user, so that WordPress can update itself.
+// giveToPHP makes the web server's user the owner of a tree, so that WordPress can update itself. It first makes everything
+// except wp-config.php world-readable, and writable only by the owner. Until then, only root may be able to reach the tree.
 func (s Site) giveToPHP(ctx context.Context, tree string) error {
 	if err := run(exec.CommandContext(ctx, "find", tree, "!", "-type", "l", "!", "-name", configFile, "(", "!", "-perm", "-644", "-o", "-perm", "/022", ")",
 		"-exec", "chmod", "u+w,go-w,a+rX", "{}", "+")); err != nil {

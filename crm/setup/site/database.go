@@ -19,7 +19,8 @@ import (
 	"systole/crm/exit"
 )
 
-// This file creates, dumps and loads the site's database. Its dump is never loaded as root, so it cannot touch another one.
+// This file creates, dumps and loads the site's database. The dump is loaded as the site's own database user, never as root, so
+// its statements cannot touch another database.
 
 // Account is a database, and the user who owns it.
 type Account struct {
@@ -138,7 +139,7 @@ func (s Site) create(ctx context.Context, db server, a Account) error {
 		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
 }
 
-// ensureUser creates a user, or sets its password. It does not set the same one again, which a server's policy may refuse.
+// ensureUser creates a user, or sets its password if that differs: a server's policy may refuse the same password again.
 func (s Site) ensureUser(ctx context.Context, db server, a Account) error {
 	found, err := db.column(ctx, "SELECT user FROM mysql.user WHERE user = ? AND host = 'localhost'", a.User)
 	switch {
@@ -224,7 +225,7 @@ func (s Site) dumpWith(ctx context.Context, path string, databases []string, opt
 // staleView has the server's error numbers for a view whose table, column, function or definer no longer exists.
 var staleView = []uint16{1356, 1449}
 
-// skipStaleViews returns the options that leave out the views at which a dump would fail. A view has no data.
+// skipStaleViews returns the dump options that leave out broken views, at which the dump would fail. Views store no data.
 func (s Site) skipStaleViews(ctx context.Context, databases []string) (options []string, _ error) {
 	db, err := s.connect(ctx)
 	if err != nil {
@@ -248,7 +249,8 @@ func (s Site) skipStaleViews(ctx context.Context, databases []string) (options [
 	return options, nil
 }
 
-// load replaces an account's database with a dump. For qualifier, see [adaptDump].
+// load replaces an account's database with a dump, and returns how many tables it converted to InnoDB. If the dump is loaded
+// under another name, qualifier is the database's original name, which is stripped from table names; otherwise it is "".
 func (s Site) load(ctx context.Context, db server, a Account, path, qualifier string) (converted int, err error) {
 	file, err := nofollow.Open(path)
 	if err != nil {
@@ -268,8 +270,8 @@ func (s Site) load(ctx context.Context, db server, a Account, path, qualifier st
 	return db.makeDurable(ctx, a.Database)
 }
 
-// execute feeds a dump to the client program. A dumped row can be far longer than the statements that made it, so the
-// server's max_allowed_packet is at its maximum meanwhile.
+// execute feeds a dump to the client program. It raises the server's max_allowed_packet to the maximum meanwhile, because a
+// dumped row can be far longer than the statements that created it.
 func (s Site) execute(ctx context.Context, db server, as Account, statements io.Reader, args ...string) (err error) {
 	const setLimit, longest = "SET GLOBAL max_allowed_packet = ", "1073741824"
 	before, err := db.column(ctx, "SELECT @@global.max_allowed_packet")

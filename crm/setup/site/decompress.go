@@ -34,7 +34,7 @@ func unpackDump(ctx context.Context, to io.Writer, path string) error {
 	first := make([]byte, 8)
 	_, _ = file.ReadAt(first, 0) // the copy reports an error
 	begins := func(magic string) bool { return bytes.HasPrefix(first, []byte(magic)) }
-	with := func(program string) error {
+	decompressWith := func(program string) error {
 		cmd := exec.CommandContext(ctx, program, "-dc")
 		cmd.Stdin, cmd.Stdout = file, to
 		return run(cmd)
@@ -43,9 +43,9 @@ func unpackDump(ctx context.Context, to io.Writer, path string) error {
 	case begins("PK\x03"):
 		err = unzipDump(to, path)
 	case begins("\xfd7zXZ"):
-		err = with("xz")
+		err = decompressWith("xz")
 	case begins("\x28\xb5\x2f\xfd"):
-		err = with("zstd")
+		err = decompressWith("zstd")
 	case begins("BZh"):
 		_, err = io.Copy(to, bzip2.NewReader(file))
 	default:

@@ -109,7 +109,8 @@ func isTar(in *bufio.Reader) bool {
 	return err == nil && string(header[offset:]) == magic
 }
 
-// ending is a closing statement that a complete dump must have, once the opening one has been seen.
+// ending is a closing statement that a complete dump must have, once the matching opening statement has been seen. A dump that
+// ends while an ending is still awaited is truncated.
 type ending int
 
 const (
@@ -132,6 +133,7 @@ type adapter struct {
 	quote      byte            // the quote that began the current string, or 0 outside strings
 }
 
+// piece adapts a line, or a part of a very long line. Only a line with table rows may be that long.
 func (a *adapter) piece(p piece) ([]byte, error) {
 	switch {
 	case !p.first:
@@ -171,7 +173,8 @@ func (a *adapter) text(line []byte) ([]byte, error) {
 	if !a.hasCharset && !bytes.HasPrefix(line, []byte("--")) && !utf8.Valid(line) {
 		return nil, errors.New(`the dump is not in UTF-8, and does not name its character set; add a first line such as "SET NAMES latin1;"`)
 	}
-	if p.footer.Match(line) { // even within a string, because a comment in a routine may have an apostrophe
+	// Accept the footer even if a string seems to be open: an apostrophe in a stored routine's comment can cause that.
+	if p.footer.Match(line) {
 		clear(a.awaited)
 	}
 	if bytes.HasPrefix(line, []byte("/*!40101 SET CHARACTER_SET_CLIENT=@OLD_")) {
@@ -224,6 +227,7 @@ func (a *adapter) noteEndings(code []byte) {
 	}
 }
 
+// restOfString returns text up to and including the quote that closes the current string, or all of text.
 func (a *adapter) restOfString(text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -237,7 +241,8 @@ func (a *adapter) restOfString(text []byte) []byte {
 	return text
 }
 
-// upToString returns the code up to a quote that begins a string. A quote in a name or in a comment begins none.
+// upToString returns text up to and including the quote that opens the next string, and records that quote. It skips quotes
+// within backticked names and comments.
 func (a *adapter) upToString(text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		switch rest := text[i:]; {

@@ -35,7 +35,7 @@ func (s Site) checkExposure(tree string) error {
 		return exit.Errorf(exit.Unsafe, "HTTPS would serve another directory than HTTP; on both machines, correct DocumentRoot in systole-site-tls.conf")
 	}
 	if s.Nginx {
-		return s.checkClosedFolders(s.docroot(tree))
+		return s.checkProtectedFolders(s.docroot(tree))
 	}
 	return nil
 }
@@ -54,8 +54,8 @@ func checkRoot(tree, served string) error {
 	return nil
 }
 
-// checkClosedFolders refuses folders outside wp-content that only an .htaccess protects, because nginx ignores that file.
-func (s Site) checkClosedFolders(docroot string) error {
+// checkProtectedFolders refuses folders outside wp-content that only an .htaccess protects, because nginx ignores that file.
+func (s Site) checkProtectedFolders(docroot string) error {
 	var rules []string
 	err := filepath.WalkDir(docroot+"/", func(dir string, entry fs.DirEntry, err error) error { // io/fs refuses names that are not UTF-8
 		path := strings.TrimPrefix(dir, docroot+"/")
@@ -66,10 +66,11 @@ func (s Site) checkClosedFolders(docroot string) error {
 			return fs.SkipDir
 		case path == "" || !entry.IsDir():
 			return nil
+		// Skip hidden directories, and those for which nginx already has a location rule.
 		case strings.HasPrefix(entry.Name(), "."), strings.Contains(s.Served.Rules, " /"+path+"/ "):
 			return fs.SkipDir
 		}
-		if text, _ := nofollow.ReadFile(filepath.Join(dir, ".htaccess")); closesFolder(string(text)) { // most have none
+		if text, _ := nofollow.ReadFile(filepath.Join(dir, ".htaccess")); deniesFolder(string(text)) { // most have none
 			rules = append(rules, "location ^~ /"+path+"/ { return 403; }")
 			return fs.SkipDir
 		}
@@ -82,8 +83,8 @@ func (s Site) checkClosedFolders(docroot string) error {
 		"or go on regardless with crm -F:\n    %s", strings.Join(rules, "\n    "))
 }
 
-// closesFolder reports whether an .htaccess denies access to its whole folder.
-func closesFolder(htaccess string) bool {
+// deniesFolder reports whether an .htaccess denies access to its whole folder.
+func deniesFolder(htaccess string) bool {
 	if htaccess == "" {
 		return false
 	}

@@ -16,7 +16,8 @@ import (
 	"systole/crm/view/sitebackup"
 )
 
-// This file makes the scheduled backups. It deletes an old one only after a new one is on the disk, and only by its exact name.
+// This file makes the scheduled backups, which are called generations. It deletes an old one only after a new one is on the
+// disk, and only if the file has exactly the name pattern of a generation.
 
 // generation is the time layout of a scheduled backup's file name, in UTC.
 const generation = "site-20060102-150405.tar.gz"
@@ -25,7 +26,8 @@ const generation = "site-20060102-150405.tar.gz"
 // retries neither fill the disk nor displace good backups.
 const incompleteArchive = "site-incomplete.tar.gz"
 
-// LastIsGone reports whether a node can see that a schedule's last backup no longer exists.
+// LastIsGone reports whether a schedule's last backup is known to have been deleted. A node can only know that if it wrote the
+// backup to its own disk, or has the backup's network file system mounted.
 func LastIsGone(schedule sitebackup.Schedule, node string) bool {
 	inReach := schedule.Saved.Node == node
 	if schedule.Remote {
@@ -35,7 +37,6 @@ func LastIsGone(schedule sitebackup.Schedule, node string) bool {
 	return schedule.Exists() && inReach && errors.Is(err, os.ErrNotExist)
 }
 
-// IsRemote reports whether a directory is on a network file system.
 func IsRemote(dir string) bool {
 	var disk unix.Statfs_t
 	remote := []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}
@@ -68,8 +69,9 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 		return "", err
 	}
 	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
-	for ; schedule.Keep > 0 && len(older) >= schedule.Keep; older = older[1:] {
+	for schedule.Keep > 0 && len(older) >= schedule.Keep { // the new archive counts toward Keep
 		err = errors.Join(err, os.Remove(older[0]))
+		older = older[1:]
 	}
 	return archive, err
 }
@@ -79,6 +81,7 @@ func sweep(dir string) (archives []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
+		// renameio names the temporary file of an archive ".NAME" plus random digits.
 		pending := e.Name()[0] == '.' && isGeneration(strings.TrimRight(e.Name()[1:], "0123456789"))
 		switch {
 		case isGeneration(e.Name()):

@@ -27,7 +27,8 @@ import (
 const (
 	chainFile = "fullchain.pem"
 	keyFile   = "privkey.pem"
-	// keepHostFile, beside the certificate, makes Apache assume that each host name is a site of its own.
+	// keepHostFile is a marker file beside the certificate. If it exists, Apache's redirect to HTTPS keeps the requested host
+	// name, as a WordPress multisite network needs.
 	keepHostFile = "keep-host"
 	// minRSABits is what OpenSSL demands. Apache exits if a reload gives it less.
 	minRSABits = 2048
@@ -87,8 +88,9 @@ func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) err
 	})
 }
 
-// serveTLS switches to the certificate that fill puts into a new directory, and goes back if the web server does not
-// take it. The link to that directory changes atomically, so that a failover never finds a certificate without its key.
+// serveTLS switches to the certificate that fill puts into a new directory. It restores the previous one if the reloaded web
+// server does not present the new one. A symbolic link to the directory is replaced atomically, so that a failover never finds a
+// certificate without its key.
 func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	link := s.path(tlsDir)
 	before, _ := os.Readlink(link) // there may be none yet
@@ -189,8 +191,8 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 	return c, c.Leaf.VerifyHostname(s.Names[0])
 }
 
-// writeRedirect writes the web server's files for redirecting HTTP to HTTPS: to the site's host name, or to the
-// requested name if that may be another site of a network.
+// writeRedirect writes the web server's files for redirecting HTTP to HTTPS. The redirect goes to the site's main host name.
+// With a WordPress multisite network or a wildcard alias, it keeps the requested name, which may be a separate site.
 func (s Site) writeRedirect(ctx context.Context, dir string) error {
 	n, err := s.currentNetwork(ctx)
 	host := "set $secure_host $server_name;\n"

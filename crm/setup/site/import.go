@@ -19,7 +19,7 @@ import (
 
 // This file brings in a site from another server. It never changes the directory or the dump that it is given.
 
-// Import replaces the site with a document root and a dump. A zero account is read from wp-config.php.
+// Import replaces the site with the files in dir and an SQL dump. If a is zero, the account is read from wp-config.php.
 func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if !s.OwnApp {
 		return exit.Errorf(exit.Unsatisfied, "this site runs the distribution's WordPress; to replace it with your own, first run crm template lamp-pair --update app=own")
@@ -84,7 +84,8 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 // plainUser is the database user for an imported site that used to log in as the server's administrator.
 const plainUser = "imported_site"
 
-// setLogin writes an account into the copied wp-config.php. That is safe: only root can reach it, and no link leads out.
+// setLogin writes a database account into the copied wp-config.php. Writing there as root is safe, because only root can reach
+// the copy, and checkDocroot has refused links that lead out of it.
 func (s Site) setLogin(tree string, a Account) error {
 	s.Notify("The site logs in to its database as an administrator; the copy of wp-config.php gets the user " + a.User + " and a new password.")
 	config := replaceConstant(replaceConstant(s.configIn(tree), "DB_USER", a.User), "DB_PASSWORD", a.Password)
@@ -126,7 +127,8 @@ func checkLink(dir, path string) error {
 	return err
 }
 
-// checkServerSettings refuses what hosting companies and firewall plugins write for one particular server.
+// checkServerSettings refuses an .htaccess or .user.ini with lines that work only on the old server: a hosting company's PHP
+// handler, or a firewall plugin's auto_prepend_file with an absolute path.
 func checkServerSettings(path string) error {
 	foreignPHP := regexp.MustCompile(`(?i)^\s*(SetHandler|AddHandler|AddType)\s+\S*(php-?\d|lsphp|fcgi)`)
 	prepends := regexp.MustCompile(`^\s*(php_value\s+)?auto_prepend_file[\s='"]+/`)

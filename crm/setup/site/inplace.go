@@ -25,8 +25,9 @@ func isInPlaceBackup(dir string) bool { return exists(filepath.Join(dir, inPlace
 
 func isBackup(dir string) bool { return exists(filepath.Join(dir, dumpFile)) || isInPlaceBackup(dir) }
 
-// currentAccount returns the recorded account, or zero if another application has replaced the one that used it. A site
-// that has merely lost its database keeps its account, so that its backup fails and displaces no good one.
+// currentAccount returns the database account that was recorded for the site, or zero if another application has been installed
+// in its place since. If the site has merely lost its database, the account is still returned: its backup then fails, and does
+// not push a good backup out of the rotation.
 func (s Site) currentAccount(ctx context.Context, db server) (Account, error) {
 	recorded, err := s.accountIn(s.Dir)
 	if err != nil || !s.OwnApp || !recorded.isKnown() {

@@ -69,7 +69,7 @@ func phpString(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(s) + "'"
 }
 
-// newAccount returns an account with a new password, and with the names that the template's create.sh uses.
+// newAccount returns an account with a new password, and with the names that datastep.CreateSite uses.
 func newAccount() Account {
 	return Account{Database: "wordpress", User: "wordpress", Password: secret.NewPassword()}
 }

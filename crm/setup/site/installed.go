@@ -13,12 +13,14 @@ import (
 // This file checks that a database holds a complete WordPress site. Otherwise, WordPress would offer its installer to
 // the first visitor. A "gap" is a phrase that says what is missing, such as "it lacks wp_posts".
 
-// checkInstalled refuses the dump in the scratch database, which has these tables, unless it has the incoming site.
+// checkInstalled refuses a dump unless it has a complete WordPress installation for the files being imported or restored. The
+// dump has been loaded into the scratch database, whose tables are given. "known" below means that the table prefix could be
+// read as a literal from the configuration.
 func (s Site) checkInstalled(ctx context.Context, db server, tables []string) error {
 	tree := s.path(incomingDir, ownDir)
 	config := s.configIn(tree)
 	prefix, known := s.tablePrefix(readSettings(config))
-	hasCore := s.hasCore(tree)
+	isWordPress := s.isWordPress(tree)
 	switch {
 	case !known && (config == "" || s.Force):
 		return nil
@@ -27,12 +29,13 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 		if err := s.checkComputedPrefix(config, installed); err != nil {
 			return err
 		}
-		if prefix, known = defaultPrefix(config); !known {
-			prefix = slices.MinFunc(installed, func(a, b string) int { return len(a) - len(b) }) // a network's main site
+		prefix, known = defaultPrefix(config)
+		if !known {
+			prefix = slices.MinFunc(installed, func(a, b string) int { return len(a) - len(b) }) // a multisite's main site
 		}
 	case !slices.Contains(tables, prefix+"options"):
 		return fmt.Errorf("it has no table %soptions; check the site's table prefix ($table_prefix), and that this is the site's dump", prefix)
-	case hasCore && installedPrefixes(ctx, db, scratch, []string{prefix + "options"}) == nil:
+	case isWordPress && installedPrefixes(ctx, db, scratch, []string{prefix + "options"}) == nil:
 		return fmt.Errorf("its table %soptions has no siteurl, so WordPress is not installed in it; make the dump again, with the data", prefix)
 	}
 	if s.Force {
@@ -55,26 +58,26 @@ func (s Site) currentGap(ctx context.Context, db server, database string) (strin
 	settings := s.settingsIn(tree)
 	installed := installedPrefixes(ctx, db, database, tables)
 	prefix, known := s.tablePrefix(settings)
-	hasCore := s.hasCore(tree)
+	isWordPress := s.isWordPress(tree)
 	switch {
 	case tables == nil:
 		return "it has no tables", nil
-	case !known && hasCore && installed == nil:
+	case !known && isWordPress && installed == nil:
 		return "WordPress is not installed in it", nil
-	case !known && hasCore && len(installed) == 1:
+	case !known && isWordPress && len(installed) == 1:
 		prefix = installed[0]
 	case !known:
 		return "", nil
 	case !slices.Contains(tables, prefix+"options"):
 		return "it lacks " + prefix + "options", nil
-	case hasCore && !slices.Contains(installed, prefix):
+	case isWordPress && !slices.Contains(installed, prefix):
 		return prefix + "options has no siteurl", nil
 	}
 	return coreGap(ctx, db, database, tables, prefix, settings)
 }
 
-// hasCore reports whether the site in tree is WordPress, with its files in the document root.
-func (s Site) hasCore(tree string) bool {
+// isWordPress reports whether the site in tree is WordPress, with its files in the document root.
+func (s Site) isWordPress(tree string) bool {
 	return !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
 }
 

@@ -29,7 +29,7 @@ type lineReader struct {
 	piece, longest int // the longest piece and the longest line, in bytes
 
 	number, length int    // the current line's number, and its bytes returned so far
-	open           bool   // the current line has more pieces
+	midLine        bool   // the current line has more pieces
 	rest           []byte // what was read beyond the last piece
 }
 
@@ -50,11 +50,10 @@ func (r *lineReader) each(use func(piece) error) error {
 		if readErr != nil && readErr != io.EOF {
 			return fmt.Errorf("line %d: %w; copy the dump again", r.number, readErr)
 		}
-		err := errRowsTooLong
-		if r.length <= r.longest {
-			err = use(p)
+		if r.length > r.longest {
+			return fmt.Errorf("line %d: %w", r.number, errRowsTooLong)
 		}
-		if err != nil {
+		if err := use(p); err != nil {
 			return fmt.Errorf("line %d: %w", r.number, err)
 		}
 		if readErr == io.EOF {
@@ -65,7 +64,7 @@ func (r *lineReader) each(use func(piece) error) error {
 
 // next returns the rest of the current line, or the next piece of it if it is too long.
 func (r *lineReader) next() (piece, error) {
-	p := piece{text: r.rest, first: !r.open}
+	p := piece{text: r.rest, first: !r.midLine}
 	if p.first {
 		r.number++
 		r.length = 0
@@ -77,9 +76,9 @@ func (r *lineReader) next() (piece, error) {
 		p.text = append(p.text, more...)
 	}
 	r.rest = nil
-	r.open = err == bufio.ErrBufferFull
-	p.last = !r.open
-	if r.open {
+	r.midLine = err == bufio.ErrBufferFull
+	p.last = !r.midLine
+	if r.midLine {
 		at := splitPoint(p.text)
 		p.text, r.rest, err = p.text[:at], bytes.Clone(p.text[at:]), nil
 	}
@@ -87,7 +86,8 @@ func (r *lineReader) next() (piece, error) {
 	return p, err
 }
 
-// splitPoint finds an offset near the end of some rows that is not inside a name, an escape or a UTF-8 character.
+// splitPoint returns an offset at which a long line of rows can be split. It prefers the last comma. Otherwise it splits near
+// the end, but not inside a UTF-8 character or after an escaping backslash.
 func splitPoint(text []byte) int {
 	half := len(text) / 2
 	if comma := bytes.LastIndexByte(text[half:], ','); comma >= 0 {

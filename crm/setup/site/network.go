@@ -24,7 +24,8 @@ type blog struct {
 	prefix string // of its tables
 }
 
-// networkIn reads the network of a directory that is laid out like the site's.
+// networkIn reads the list of sites from a database. dir has the WordPress files, laid out like the site's directory. The result
+// is nil unless their settings turn multisite on.
 func (s Site) networkIn(ctx context.Context, db server, dir, database string) (n network, _ error) {
 	settings, _ := nofollow.ReadFile(filepath.Join(dir, "settings.php")) // only the distribution's WordPress needs one
 	config := s.configIn(filepath.Join(dir, ownDir))
@@ -71,7 +72,7 @@ func (s Site) currentNetwork(ctx context.Context) (network, error) {
 	return s.networkIn(ctx, db, s.Dir, database)
 }
 
-// checkIncomingNetwork refuses a network, in the scratch database, of which some sites would not work.
+// checkIncomingNetwork refuses to import a network if some of its sites would not work here. Its dump is in the scratch database.
 func (s Site) checkIncomingNetwork(ctx context.Context, db server) error {
 	if s.Force {
 		return nil
@@ -81,7 +82,7 @@ func (s Site) checkIncomingNetwork(ctx context.Context, db server) error {
 		return err
 	}
 	problem := s.networkProblem(n)
-	if !s.hasCore(s.path(incomingDir, ownDir)) {
+	if !s.isWordPress(s.path(incomingDir, ownDir)) {
 		problem = "WordPress is not in the document root, where the rules and the timer for a network expect it; " +
 			"move it there"
 	}

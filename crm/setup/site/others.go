@@ -18,8 +18,9 @@ import (
 	"systole/crm/exit"
 )
 
-// This file saves and restores what the server has beside the site's database: the other databases, and the accounts. They are loaded as
-// root and unchanged, because their views and triggers may belong to any account, and use any database. Only a backup has them.
+// This file saves and restores the rest of the database server: the databases besides the site's, and the accounts. Only a
+// restore loads them, never an import. They are loaded as root and unchanged, because their views and triggers may belong to any
+// account, and use any database.
 
 // serverAccounts belong to the installation, and are in no backup.
 var serverAccounts = slices.Concat(reservedUsers, []string{"", "PUBLIC", "debian-sys-maint", "systole_agent"})
@@ -52,8 +53,9 @@ func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string
 	return os.WriteFile(filepath.Join(dir, grantsFile), []byte(strings.Join(append(statements, ""), ";\n")), 0o600)
 }
 
-// accountStatements returns SQL that creates all accounts and roles, and then grants their rights. The site's own user
-// gets only its local rights: its password and its other hosts belong to the cluster on which the backup is restored.
+// accountStatements returns SQL that creates all accounts and roles, and then grants their rights. For the site's own user, it
+// saves only the grants for local connections. That user's password and remote hosts (a farm's machines) are left out, because
+// the cluster on which the backup is restored has its own.
 func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]string, error) {
 	accounts, err := s.logins(ctx, db)
 	if err != nil {
@@ -164,8 +166,8 @@ func checkOthers(ctx context.Context, dir string) error {
 	if err != nil {
 		return exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w%s", othersFile, err, orOnlySite(dir))
 	}
-	const lastLines = 200
-	if _, err := file.Seek(-lastLines, io.SeekEnd); err != nil {
+	const tailBytes = 200
+	if _, err := file.Seek(-tailBytes, io.SeekEnd); err != nil {
 		_, _ = file.Seek(0, io.SeekStart) // a shorter file is read whole
 	}
 	end, err := io.ReadAll(file)
@@ -185,12 +187,12 @@ func orOnlySite(dir string) string {
 
 // loadOthers loads a backup's other databases, and then its accounts, because a grant on a table needs that table.
 func (s Site) loadOthers(ctx context.Context, db server, own Account) error {
-	var databases error
+	var databasesErr error
 	if own.isKnown() { // otherwise, loadOwn has loaded them
-		databases = s.loadOtherDatabases(ctx, db)
+		databasesErr = s.loadOtherDatabases(ctx, db)
 	}
-	accounts := s.loadIncoming(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) })
-	if err := errors.Join(databases, accounts); err != nil {
+	accountsErr := s.loadIncoming(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) })
+	if err := errors.Join(databasesErr, accountsErr); err != nil {
 		const remedy = "unpack that file from the backup, correct it, and load it as root"
 		return fmt.Errorf("the site is restored, but %w; %s", err, remedy)
 	}
@@ -220,7 +222,7 @@ func (s Site) loadIncoming(name string, execute func(io.Reader) error) error {
 // staleRights has the error numbers for a grant on a missing column, table or routine, or to a site's renamed user.
 var staleRights = []uint16{1054, 1146, 1305, 1133, 1410}
 
-// grant runs every statement, and returns the first error. It does not quote the server, which may repeat a password hash.
+// grant runs every statement, and returns the first error, without the server's message, which may have a password hash.
 func (db server) grant(ctx context.Context, statements io.Reader) (first error) {
 	lines := bufio.NewScanner(statements)
 	lines.Split(scanStatement)

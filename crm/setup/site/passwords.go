@@ -16,7 +16,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file keeps an own site's database password from the machine's other users. PHP can read whatever it could read before.
+// This file hides the site's database password from the machine's other users, by removing world access from the files that
+// contain it. The web server's user keeps its access to them.
 
 // maxSettings is how much of a file is searched for the password.
 const maxSettings = 128 << 10

@@ -19,7 +19,9 @@ import (
 	"systole/crm/service/secret"
 )
 
-// This file replaces the site's files and database, in the steps of DESIGN.md. Visitors never see half of each.
+// This file replaces the site's files and database, for an import or a restore. The new content is first copied to the directory
+// "incoming" and tested while the site runs. The web server is stopped during the swap, so visitors never see new files with the
+// old database. What was replaced is kept in a directory named previous-*.
 
 // content is the source of an import or a restore.
 type content struct {
@@ -56,8 +58,8 @@ func (s Site) replace(ctx context.Context, c content) error {
 		return err
 	})
 	if err != nil {
-		restarted := s.Cluster.StartWeb(context.WithoutCancel(ctx))
-		return errors.Join(err, errors.New("nothing was changed"), restarted, os.RemoveAll(previous))
+		restartErr := s.Cluster.StartWeb(context.WithoutCancel(ctx))
+		return errors.Join(err, errors.New("nothing was changed"), restartErr, os.RemoveAll(previous))
 	}
 	ctx, finished := s.uninterruptible(ctx)
 	defer finished()
@@ -68,8 +70,8 @@ func (s Site) replace(ctx context.Context, c content) error {
 	s.upgradeRestored(ctx)
 	s.checkWordPress(ctx, db, account)
 	s.adviseOnNetwork(ctx)
-	others := s.loadOthers(ctx, db, account)
-	if err := errors.Join(others, s.Cluster.StartWeb(ctx)); err != nil {
+	othersErr := s.loadOthers(ctx, db, account)
+	if err := errors.Join(othersErr, s.Cluster.StartWeb(ctx)); err != nil {
 		return err
 	}
 	return s.verifyReplaced(ctx, previous)
@@ -108,8 +110,9 @@ func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err
 	return account, s.hidePasswordsIn(ctx, incoming)
 }
 
-// checkKind refuses a backup that does not fit this kind of site (own, or the distribution's WordPress). For an own
-// site, it converts a backup of the other kind, and sets the current URL.
+// checkKind refuses a backup that does not fit this kind of site. A site either has its own application files (OwnApp), or runs
+// the distribution's WordPress. For the first kind, checkKind also converts a backup of the second kind, and writes the current
+// URL into the incoming wp-config.php.
 func (s Site) checkKind(ctx context.Context) error {
 	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
 	inPlace := has(inPlaceFile) && has(grantsFile) && has(ownDir)
@@ -172,7 +175,7 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 		return "", err
 	}
 	files := map[string]string{incoming.Database: "overwritten.sql"}
-	files[current.Database] = dumpFile
+	files[current.Database] = dumpFile // replaces the entry above if both have the same name
 	for database, file := range files {
 		if !slices.Contains(databases, database) {
 			continue
@@ -183,6 +186,7 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 				os.RemoveAll(previous))
 		}
 	}
+	// If it is not known which database is the site's, going back needs all of them.
 	needsOthersToGoBack := !current.isKnown() && !s.OnlySite && !s.hasOnlyPlaceholder()
 	if needsOthersToGoBack || exists(s.path(incomingDir, othersFile)) {
 		if err := s.saveOthers(ctx, db, current, previous); err != nil {
@@ -192,7 +196,8 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 	return previous, nil
 }
 
-// swap moves the old files to previous and the incoming ones into place, and loads the database. Certificates in use stay.
+// swap moves the old files to previous and the incoming ones into place, and loads the database. If HTTPS is on, the current
+// certificates are kept in place of the backup's.
 func (s Site) swap(ctx context.Context, db server, a Account, previous string) error {
 	defer unix.Sync()
 	names, err := contentOf(s.path(incomingDir))

@@ -1,7 +1,8 @@
 // Package site imports, backs up and restores the site that the template lamp-pair has made, and gives it HTTPS. The commands of
 // crm site call it, on the active machine.
 //
-// It never deletes what a site had: replaced files and tables are kept beside the new ones. See DESIGN.md.
+// It never deletes what a site had: replaced files and tables are kept in a directory named previous-*. An "own site" has its
+// application in www on the shared storage; the other kind of site runs the distribution's WordPress package.
 package site
 
 import (
@@ -29,7 +30,7 @@ const (
 // These are the names in the site's directory, and in a backup.
 const (
 	databaseDir     = "mysql"
-	ownDir          = "www"
+	ownDir          = "www" // an own site's application
 	contentDir      = "wp-content"
 	accountFile     = "account.json"
 	dumpFile        = "database.sql"
@@ -40,7 +41,7 @@ const (
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
 	opcacheDir      = "opcache"
-	incomingDir     = "incoming" // an own site's application
+	incomingDir     = "incoming" // new content, until it has been tested
 	previousPrefix  = "previous-"
 )
 
@@ -52,9 +53,9 @@ type Site struct {
 	Dir, Socket string
 	// Force accepts content that may not fit the web server's configuration.
 	Force bool
-	// OnlySite keeps a restore away from the other databases, and from the owner's directories.
+	// OnlySite makes a restore leave the other databases, and the administrator's own directories, as they are.
 	OnlySite bool
-	// DryRun ends an import or a restore when its content has been tried.
+	// DryRun ends an import or a restore after its content has been tested, before anything is replaced.
 	DryRun bool
 	// Root is the database server's administrator.
 	Root Account
@@ -114,7 +115,7 @@ func run(cmd *exec.Cmd) error {
 	var output bytes.Buffer
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // the end of an ssh session must not interrupt it
 	if cmd.Cancel != nil {
-		// A child, such as tar's gzip, would keep the output open.
+		// Kill the whole process group, because a child such as tar's gzip would keep the output pipe open.
 		cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
 	}
 	cmd.Stderr = &output

@@ -37,8 +37,8 @@ func (s Site) visit(ctx context.Context) (answered bool, err error) {
 	}
 }
 
-// verifyReplaced checks that the new site answers. After a failure it stays in place, since the cause is often a missing PHP
-// module. A site that redirects to HTTPS may fail to answer until it has a certificate, so that is no error.
+// verifyReplaced checks that the new site answers. If it does not, the site is not rolled back, since the cause is often just a
+// missing PHP module. No answer is not an error while the site has no certificate, because it may redirect to HTTPS.
 func (s Site) verifyReplaced(ctx context.Context, previous string) error {
 	answered, err := s.visit(ctx)
 	mayAwaitCertificate := !answered && !s.HasCertificate()

@@ -10,13 +10,14 @@ import (
 
 const phpLiteral = `'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`
 
-// phpToken matches a setting. It also matches comments and other strings, so that nothing is found within them.
+// phpToken matches define('NAME', VALUE) or $table_prefix = VALUE. Group 1 is NAME, group 2 is "table_prefix", and group 3 is
+// VALUE if that is a string literal. It also matches comments and other strings, so that nothing is found within them.
 var phpToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?s)(?:(?i:define)\s*\(\s*['"](\w+)['"]\s*,|\$(table_prefix)\s*=)\s*(?:(` + phpLiteral + `)\s*[);])?` +
 		`|/\*.*?\*/|(?://|#)[^\n]*|` + phpLiteral)
 })
 
-// readSettings returns the constants, and table_prefix. One that is computed, or has several values, is missing.
+// readSettings returns the constants of a wp-config.php, and table_prefix, except those that are computed or ambiguous.
 func readSettings(php string) map[string]string {
 	settings := map[string]string{}
 	var uncertain []string
@@ -48,6 +49,7 @@ func replaceConstant(php, name, value string) string {
 	})
 }
 
+// unquote returns the value of a PHP string literal. plain is false if there is no literal, or if PHP would interpolate it.
 func unquote(literal string) (value string, plain bool) {
 	if literal == "" {
 		return "", false

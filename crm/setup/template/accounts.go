@@ -28,17 +28,17 @@ func (p *Planner) CheckAccounts(source inspect.Machine, users, groups []string) 
 func (p *Planner) checkSameIDs(source inspect.Machine, names []string, k accountKind) {
 	peer := p.Cluster.Machine(p.PeerOf(source.Node))
 	for _, name := range names {
-		want, has := k.idsOn(source)[name], k.idsOn(peer)[name]
-		fromPackage := slices.Contains(p.Users, name) // CheckSoftware reports those that a package creates
+		sourceID, peerID := k.idsOn(source)[name], k.idsOn(peer)[name]
+		fromPackage := slices.Contains(p.Users, name) // if so, CheckSoftware reports its absence
 		switch {
-		case want == "" || want == has: // the source lacks the account, or the IDs agree
-		case has != "":
+		case sourceID == "" || sourceID == peerID: // the source lacks the account, or the IDs agree
+		case peerID != "":
 			p.Refuse("the %[1]s %[2]s has %[3]s %[4]s on %[5]s but %[6]s on %[7]s; "+
 				"shared files need the same %[3]s on both machines, so stop the service on %[7]s, "+
 				"run %[1]smod %[8]s %[4]s %[2]s there, and chown its files",
-				k.noun, name, k.number, want, source.Node, has, peer.Node, k.option)
+				k.noun, name, k.number, sourceID, source.Node, peerID, peer.Node, k.option)
 		case !fromPackage:
-			options := k.option + " " + want
+			options := k.option + " " + sourceID
 			if k.noun == userKind.noun && source.Groups[name] != "" { // useradd would try to create that group
 				options = "-g " + name + " " + options
 			}

@@ -28,10 +28,10 @@ const (
 	CheckVariable = "check"
 )
 
-// DNSPort is where DNS servers listen.
 const DNSPort = 53
 
-// ParseCheck validates any check except [AutoCheck]. It keeps the spelling, because machines compare their answers.
+// ParseCheck validates any check except [AutoCheck]. It does not normalize the text, because the machines compare their saved
+// answers (the NAME=VALUE settings of a template) as text.
 func ParseCheck(text string) (Check, error) {
 	// The crm parser turns typographic quotes into plain ones, and a saved answer must fit on one line.
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
@@ -62,8 +62,8 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 	}
 }
 
-// UsualPort returns the client port that the check among the answers implies, such as 5432 for pgsql, or "". A bare
-// path implies none, since it may be HTTP or HTTPS. Nor does a web check with its own port, often an admin API's.
+// UsualPort returns the client port that the answer check=... implies, such as 5432 for pgsql, or "". A bare path implies no
+// port, since it may be HTTP or HTTPS. A web check with an explicit port implies none either: that is often an admin API's port.
 func UsualPort(answers form.Answers) string {
 	spec := Check(answers[CheckVariable]).Spec()
 	isWeb := spec.Kind == check.HTTP || spec.Kind == check.HTTPS
@@ -94,12 +94,11 @@ func IsDNSServer(unit string) bool {
 
 // Spec returns the parsed check. It is zero for [AutoCheck].
 func (c Check) Spec() check.Spec {
-	spec, _ := check.Parse(string(c)) // its variable has accepted it
+	spec, _ := check.Parse(string(c)) // ParseCheck has already validated c
 	return spec
 }
 
 // Escaped is the check as it is written between the double quotes of crm text.
 func (c Check) Escaped() string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(string(c)) }
 
-// Quoted is the check as a value in crm text.
 func (c Check) Quoted() string { return `"` + c.Escaped() + `"` }

@@ -23,13 +23,14 @@ type Cluster struct {
 	Here       string                       // the node on which the template runs
 	Machines   []inspect.Machine            // all members except witnesses
 	Addresses  map[string]netip.Addr        // each member's cluster address
-	Attributes map[string]map[string]string // of each node
-	Voters     int                          // how many vote now; [Site.Voters] says how many will
+	Attributes map[string]map[string]string // node attributes, by node and name
+	Voters     int                          // members that count for quorum now; compare [Site.Voters]
 	// Auxiliaries are the members that voting-nodes=data has left without a vote.
 	Auxiliaries []string
 	// Outdated are the members whose release is too old to know voting-nodes.
 	Outdated []string
-	// Displaced maps each unit that another site has replaced with a server of its own to that site's template.
+	// Displaced maps a systemd unit, such as apache2, to the template whose site has disabled that unit and runs the same server
+	// through a resource agent instead.
 	Displaced map[string]catalog.Template
 	// DirectorStates are what crm lvs status shows. Only an update reads them.
 	DirectorStates []api.NodeDirectors
@@ -102,10 +103,8 @@ func (c *Cluster) addPrimitive(r effective.Resource, params map[string]string) {
 // UnitName strips ".service", as the keys of [Cluster.Units] do.
 func UnitName(unit string) string { return strings.TrimSuffix(unit, ".service") }
 
-// Has reports whether the cluster has a resource with this ID.
 func (c Cluster) Has(id string) bool { return slices.Contains(c.Resources, id) }
 
-// HasAttribute reports whether a node has some value for an attribute.
 func (c Cluster) HasAttribute(node string, a catalog.Attribute) bool {
 	return c.Attributes[node][string(a)] != ""
 }
@@ -123,12 +122,12 @@ func (c Cluster) Machine(node string) inspect.Machine {
 	return inspect.Machine{Node: node}
 }
 
-// Any reports whether a condition holds for at least one machine.
 func (c Cluster) Any(holds func(inspect.Machine) bool) bool {
 	return slices.ContainsFunc(c.Machines, holds)
 }
 
-// LastPrepared returns the machine with the newest saved answers for the site.
+// LastPrepared returns the machine that most recently saved the site's answers (the NAME=VALUE settings of its template). A
+// machine saves them at the end of --apply or --update.
 func (c Cluster) LastPrepared() inspect.Machine {
 	if len(c.Machines) == 0 {
 		return inspect.Machine{}

@@ -13,7 +13,8 @@ import (
 
 // This file checks a new site against what the cluster already has: properties, fence devices and other resources.
 
-// CheckCluster refuses a new site that conflicts with the cluster's configuration. A loaded site is not checked.
+// CheckCluster refuses a new site that conflicts with the cluster's configuration. It skips a site that is already loaded into
+// the CIB, which would conflict with its own resources.
 func (p *Planner) CheckCluster() {
 	if p.Loaded {
 		return
@@ -51,8 +52,9 @@ func (p *Planner) checkFencing() {
 	}
 }
 
-// checkOptions compares the site's cluster properties with the cluster's. Loading does not change those of a cluster in
-// use, so a difference refuses the site. Only an unset property that risks no data gets a step instead.
+// checkOptions compares the cluster properties that the site needs with those that the cluster has. Loading a site sets
+// properties only in an unused cluster, so elsewhere a difference refuses the site. The exception is a property that is still
+// unset and cannot endanger data: the plan gets a step that sets it.
 func (p *Planner) checkOptions() {
 	c := p.Cluster
 	for _, pair := range slices.Concat(p.Statements("property")...) {
@@ -65,12 +67,14 @@ func (p *Planner) checkOptions() {
 		case risk.Waiver:
 			differs = !set
 		case "two-node-takeover":
-			isOptional := p.Fencing.Fences() || p.sharesCluster() && c.TakesOverEverything() // it only saves time
+			// In these cases the site works with the cluster's value; the site's value would only speed up a takeover.
+			isOptional := p.Fencing.Fences() || p.sharesCluster() && c.TakesOverEverything()
 			differs = differs && !isOptional
 		case "two-node-tiebreaker": // Site.Warnings covers it
 			continue
 		}
-		needed := want != "" && differs && (set || c.HasResources)
+		loadingSetsIt := !set && !c.HasResources
+		needed := want != "" && differs && !loadingSetsIt
 		risksNoData := name == risk.Waiver || pair == "two-node-takeover=addresses"
 		switch {
 		case !needed: // the value is right, or loading the site will set it
@@ -115,8 +119,9 @@ func (p *Planner) CheckUnits(units []string) {
 	}
 }
 
-// CrashSettings returns the steps that keep additional voters from changing what happens after a crash. waits is true
-// if a takeover of the data must wait for the owner's confirmation.
+// CrashSettings returns the steps that keep a farm's additional machines from changing what happens after a crash. With more
+// than two voters, a majority could otherwise take over the data without asking. waits is true if a takeover of the data must
+// wait for the administrator's confirmation.
 func (s Site) CrashSettings(c Cluster, waits bool) (steps []Step) {
 	chosen := c.Options.UnfencedTakeover() != options.TakeoverUnchosen
 	if waits && !chosen && (c.Voters <= 2 || s.Grows) {

@@ -21,7 +21,7 @@ type Design struct {
 	Secrets []string
 
 	Needs
-	// Enable are the steps that come before the distribution's servers are stopped.
+	// Enable are template-specific preparation steps. They run just before the units in Needs.Stopped are stopped.
 	Enable []Step
 	// Attribute is the node attribute that marks a machine as prepared. The cluster runs the site only on those.
 	Attribute catalog.Attribute
@@ -31,9 +31,9 @@ type Design struct {
 	// MayShareDisk is true if the template also takes one disk that both machines see.
 	MayShareDisk bool
 
-	// Grows is true for a farm, whose extra machines must not change the outcome of a crash by their votes.
+	// Grows is true for a farm: a site that can have ExtraMachines besides the pair of machines that hold the data.
 	Grows bool
-	// ExtraMachines are the site's machines besides the pair. They hold no data, and save no answers.
+	// ExtraMachines are the site's machines besides the pair. They hold no data, and do not save the answers (NAME=VALUE).
 	ExtraMachines []ExtraMachine
 	// OptionalResources are primitives that need not run anywhere for the site to work.
 	OptionalResources []string
@@ -56,21 +56,20 @@ type Design struct {
 	Trials []Trial
 }
 
-// Needs are a site's requirements for one machine.
 type Needs struct {
 	Packages  []Package
 	Programs  []string            // the owner's own programs, by path
 	Modules   []string            // kernel modules
-	Users     []string            // that packages create
+	Users     []string            // user accounts that the Packages create
 	Ports     []Port              // on which the site listens
 	Addresses []netip.Addr        // virtual IPs, which must be unused
 	Routed    []netip.Addr        // the Addresses that may be outside the machine's subnets
-	Hosts     []string            // that must answer, as in inspect.Questions
-	Units     []string            // that the cluster runs
-	Stopped   []string            // units whose servers the cluster runs in their place
+	Hosts     []string            // hosts that must be reachable, as HOST or HOST:PORT
+	Units     []string            // systemd units that the cluster runs as resources
+	Stopped   []string            // units to stop and disable, because agents run those servers instead
 	Disabled  []string            // units that must not start at boot
 	AppArmor  map[string][]string // by program: the rules that it needs if it is confined
-	AgentFile string              // must not exist, because an agent will create it
+	AgentFile string              // a file that must not exist, because an agent will create it
 }
 
 // Package is a Debian package. On any distribution, it counts as installed if one of the patterns in Files matches.
@@ -79,7 +78,6 @@ type Package struct {
 	Files []string
 }
 
-// InstalledOn reports whether a machine has the package.
 func (p Package) InstalledOn(m inspect.Machine) bool { return First(p.Files, m.Files) != "" }
 
 // HasFile reports whether a machine has a file. The path must have been in the inspection's questions.
@@ -95,7 +93,6 @@ type Port struct {
 	Units []string
 }
 
-// File is a text and its path.
 type File struct {
 	Path string `json:"path"`
 	Text string `json:"text"`
@@ -110,7 +107,7 @@ type SiteFile struct {
 // ExtraMachine is a member of a farm besides the pair.
 type ExtraMachine struct {
 	Node string
-	// Roles are the node attributes that it gets when it is prepared, and Runs the primitives that it then runs.
+	// Roles are the node attributes that the machine gets when it is prepared. Runs are the primitives that it then runs.
 	Roles []catalog.Attribute
 	Runs  []string
 }

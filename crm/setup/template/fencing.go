@@ -36,7 +36,8 @@ type Fencing struct {
 // AfterCrash is what happens to a site with data when the active machine crashes.
 type AfterCrash string
 
-// The standby waits for the owner's confirmation, fences its peer, or takes over unfenced after a deadline.
+// With Wait, the standby waits for the administrator's confirmation. With Fence, it fences its peer and takes over. With
+// TakeOver, it takes over without fencing after a deadline.
 const (
 	Wait     AfterCrash = "wait"
 	Fence    AfterCrash = "fence"
@@ -55,7 +56,6 @@ const (
 	Unfenced   FenceMethod = "none"
 )
 
-// Fences reports whether the site uses fencing.
 func (f Fencing) Fences() bool { return f.Way != Unfenced }
 
 // BySetup reports whether crm cluster fencing setup, and not the template, creates the fence device.
@@ -63,7 +63,6 @@ func (f Fencing) BySetup() bool {
 	return !slices.Contains([]FenceMethod{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
 }
 
-// DeadlineText is the deadline as crm reads it.
 func (f Fencing) DeadlineText() string { return deadline.Format(f.Deadline) }
 
 const (
@@ -136,7 +135,8 @@ func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable
 	}}
 }
 
-// shortestDeadline leaves an isolated machine a few seconds to stop its resources after the default ride-out period.
+// shortestDeadline is the minimum of takeover-deadline. An isolated machine first waits for the connection to come back (the
+// ride-out period); with the default period, this leaves it a few seconds to stop its resources.
 const shortestDeadline = 10 * time.Second
 
 var deadline = form.Kind[time.Duration]{
@@ -202,6 +202,7 @@ func (c Cluster) findDeadline() string {
 	return deadline
 }
 
+// findMethod derives the variable fencing from the other answers and the cluster. It returns "" if it cannot.
 func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 	switch {
 	case f.AfterCrash == Wait, f.AfterCrash == TakeOver:
@@ -213,7 +214,7 @@ func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 	case c.Voters < 3:
 		return ""
 	case workload.Stateless():
-		return Unfenced // the address's lease expires long before a watchdog would act
+		return Unfenced // a cut-off machine drops the virtual IP long before a watchdog would reset it
 	}
 	return ByWatchdog
 }
@@ -242,14 +243,16 @@ func (f Fencing) check() error {
 	return nil
 }
 
-// FencingSetup returns the arguments of crm cluster fencing setup, if that must run before the site is loaded.
+// FencingSetup returns the arguments for crm cluster fencing setup, or nil if that command need not run for the site.
 func (s Site) FencingSetup(c Cluster) []string {
 	f := s.Fencing
 	if !f.BySetup() || s.Template.Loaded(c) {
 		return nil
 	}
-	saved := s.Template.LatestAnswers(c) // a machine saves its answers only after the setup
-	if c.HasFenceDevices && saved[fencingVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options) {
+	// A machine saves its answers only after the setup, so equal saved answers show that the setup has already run.
+	saved := s.Template.LatestAnswers(c)
+	sameAnswers := saved[fencingVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options)
+	if c.HasFenceDevices && sameAnswers {
 		return nil
 	}
 	return append([]string{string(f.Way)}, strings.Fields(f.Options)...)

@@ -27,7 +27,6 @@ func ClientPorts(port uint16, c Check) []ClientPort {
 	return []ClientPort{tcp}
 }
 
-// Directors describes a site's LVS directors, for the firewall advice.
 type Directors struct {
 	Nodes    []string
 	Services []inspect.VirtualService
@@ -72,8 +71,9 @@ func (s Site) FirewallAdvice(c Cluster) string {
 			}
 		}
 		if commands := firewall.OpenCommands(open, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
+			lines := append([]string{strings.Join(commands, " && ")}, forward...)
 			advice += fmt.Sprintf("On %s, %s is active. To open them, run there:\n    %s\n",
-				node, firewall, strings.Join(slices.Insert(forward, 0, strings.Join(commands, " && ")), "\n    "))
+				node, firewall, strings.Join(lines, "\n    "))
 		}
 	}
 	return advice

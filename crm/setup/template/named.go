@@ -32,9 +32,9 @@ var SiteName = form.ZeroAs("none", form.Text("a name", func(s string) (string, e
 func (t *Template) allowsSeveralSites() bool { return t.Variables()[0].Name == NameVariable }
 
 func (t *Template) withName(site string) *Template {
-	one := *t
-	one.site = site
-	return &one
+	named := *t
+	named.site = site
+	return &named
 }
 
 // OwnResources returns those of the resource IDs that belong to the named site.
@@ -46,9 +46,10 @@ func (t *Template) OwnResources(ids []string) []string {
 // InspectFunc inspects the machines again, and returns a new snapshot.
 type InspectFunc func(inspect.Questions) (Cluster, error)
 
-// ForSite returns a copy of t for the one site that the command is about, or t itself if that site has no name. It may
-// prompt for the leading variables, and adds the replies to answers. After getting a copy, the caller must inspect the
-// machines again with the copy's [Template.Questions].
+// ForSite returns a copy of t that is bound to the site which the command is about, or t itself if that site has no name. To
+// identify the site it may prompt for the "leading" variables: those, such as name and units, that decide what must be inspected
+// on the machines. It adds the replies to answers. After getting a copy, the caller must inspect the machines again with the
+// copy's [Template.Questions].
 func (t *Template) ForSite(answers form.Answers, c Cluster, prompt form.Prompter, reinspect InspectFunc) (*Template, error) {
 	if !t.allowsSeveralSites() || c.Machines == nil {
 		return t, nil
@@ -60,8 +61,8 @@ func (t *Template) ForSite(answers form.Answers, c Cluster, prompt form.Prompter
 	if err != nil {
 		return nil, err
 	}
-	one := t.withName(first.Common().Name)
-	if one.site == "" {
+	named := t.withName(first.Common().Name)
+	if named.site == "" {
 		return t, nil
 	}
 	for _, m := range c.Machines {
@@ -69,12 +70,12 @@ func (t *Template) ForSite(answers form.Answers, c Cluster, prompt form.Prompter
 			return nil, errOlderRelease(m)
 		}
 	}
-	if c, err = one.inspectForSuggestion(answers, c.ForSite(one.Names()), prompt, reinspect); err != nil {
+	if c, err = named.inspectForSuggestion(answers, c.ForSite(named.Names()), prompt, reinspect); err != nil {
 		return nil, err
 	}
-	leads := func(v form.Variable) bool { return v.Leading }
-	one.leading, err = one.chooseLeading(leads, answers, c, prompt)
-	return one, err
+	selected := func(v form.Variable) bool { return v.Leading }
+	named.leading, err = named.chooseLeading(selected, answers, c, prompt)
+	return named, err
 }
 
 // inspectForSuggestion inspects the machines again if an unanswered variable has a Suggest function. For example, dirs
@@ -101,12 +102,12 @@ func errOlderRelease(m inspect.Machine) error {
 	return exit.Errorf(exit.Unsatisfied, "%s runs an earlier release of Systole; upgrade it first", m.Node)
 }
 
-// chooseLeading returns values in which only the variables selected by leads are set. It adds replies to answers.
+// chooseLeading returns values in which only the variables for which selected is true are set. It adds replies to answers.
 func (t *Template) chooseLeading(
-	leads func(form.Variable) bool, answers form.Answers, c Cluster, prompt form.Prompter,
+	selected func(form.Variable) bool, answers form.Answers, c Cluster, prompt form.Prompter,
 ) (Values, error) {
 	v := t.newValues()
-	variables := slices.DeleteFunc(t.variables(v, c), func(v form.Variable) bool { return !leads(v) })
+	variables := slices.DeleteFunc(t.variables(v, c), func(v form.Variable) bool { return !selected(v) })
 	choices, err := t.choose(v, variables, maps.Clone(answers), c, prompt)
 	for _, choice := range choices {
 		if choice.Origin == form.FromUser {

@@ -19,7 +19,6 @@ func NetOf(m inspect.Machine, a netip.Addr) inspect.Net {
 	return inspect.Net{}
 }
 
-// HasAddress reports whether an address is on one of a machine's NICs.
 func HasAddress(m inspect.Machine, a netip.Addr) bool {
 	return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr() == a })
 }
@@ -30,7 +29,7 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 		p.Refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS with one address for each machine, "+
 			"in this order: %s", m.Node, own, p.NodeList())
 	}
-	if p.Loaded { // the addresses and ports are the site's own
+	if p.Loaded { // the site is already running, so it uses these addresses and ports itself
 		return
 	}
 	if HasAddress(m, p.Tiebreaker) {
@@ -39,6 +38,7 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 	p.CheckAddresses(m)
 	for _, port := range p.Ports {
 		for _, program := range m.Ports[port.Number] {
+			// An active unit in port.Units is no conflict, because a step of the plan stops it.
 			if !slices.Contains(port.Units, program) || !m.Units[program].Active {
 				p.Refuse("%s is using port %d on %s, but the site needs that port; stop and disable the program",
 					program, port.Number, m.Node)
@@ -71,6 +71,7 @@ func (p *Planner) CheckNetworks(m inspect.Machine) {
 		own := NetOf(m, a)
 		network := own.Address.Masked()
 		onChosenNIC := a == p.Address && p.NIC != ""
+		isFirstOrLast := a == network.Addr() || !network.Contains(a.Next())
 		switch {
 		case slices.Contains(p.Routed, a): // it may be in any subnet
 		case onChosenNIC && !hasNIC:
@@ -79,7 +80,7 @@ func (p *Planner) CheckNetworks(m inspect.Machine) {
 			p.Refuse("on %[3]s, the NIC for %[1]s's network is %[2]s; specify interface=%[2]s", a, own.Device, m.Node)
 		case !onChosenNIC && !network.IsValid():
 			p.Refuse("%s is not in any network that %s is connected to", a, m.Node)
-		case network.IsValid() && a.Is4() && (a == network.Addr() || !network.Contains(a.Next())):
+		case network.IsValid() && a.Is4() && isFirstOrLast:
 			p.Refuse("%s is the first or last address of %s's network %s, and cannot be assigned to a machine",
 				a, m.Node, network)
 		}

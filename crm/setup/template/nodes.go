@@ -7,7 +7,6 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// NodesVariable is the variable that lists a site's machines.
 const NodesVariable = "nodes"
 
 // Nodes are the machines that can have a site's address. They are two, unless the template is [Template.AnyNumber].
@@ -16,7 +15,6 @@ type Nodes struct {
 	More              []string
 }
 
-// List returns the node names in the order in which they were given.
 func (n Nodes) List() []string { return Without(slices.Concat(n.Both.List(), n.More), []string{""}) }
 
 // String is "a and b", or "a, b and c".
@@ -31,9 +29,9 @@ func JoinAnd(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// nodesKind parses a list of exactly many nodes, or of any length if many is 0.
-func nodesKind(many int) form.Kind[Nodes] {
-	list := form.ListOf(many, "nodes", form.Exclusive(form.Node))
+// nodesKind parses a list of exactly count nodes, or of any length if count is 0.
+func nodesKind(count int) form.Kind[Nodes] {
+	list := form.ListOf(count, "nodes", form.Exclusive(form.Node))
 	return form.Kind[Nodes]{
 		What: list.What,
 		Parse: func(s string) (n Nodes, err error) {
@@ -77,7 +75,8 @@ func (p *Pair) findNodes(c Cluster) string {
 	return strings.Join(all, ",")
 }
 
-// FitsOneMachine reports whether the site may be set up in a one-node cluster. If not, its peer has yet to join.
+// FitsOneMachine reports whether the site may be set up in a one-node cluster: the template allows any number of machines, and
+// either nodes= names only this machine or a site of this template already exists.
 func (t *Template) FitsOneMachine(given form.Answers, c Cluster) bool {
 	return t.AnyNumber && (given[NodesVariable] == c.Here || t.siteNames(c) != nil)
 }

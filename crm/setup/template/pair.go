@@ -10,8 +10,8 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// Pair holds the values that all templates share. Each template embeds it in its [Values], and includes
-// [Pair.AddressVariables] and [Pair.FencingVariables] in its variables.
+// Pair holds the settings that all templates share: the virtual IP, the machines (usually two), storage and fencing. Each
+// template embeds it in its [Values], and includes [Pair.AddressVariables] and [Pair.FencingVariables] in its variables.
 type Pair struct {
 	Name    string // distinguishes several sites of one template; may be empty
 	Address netip.Addr
@@ -33,7 +33,6 @@ type Pair struct {
 // Workload is the kind of state that fails over with a site's virtual IP. It decides what a takeover must wait for.
 type Workload int
 
-// The workloads.
 const (
 	StatelessWorkload      Workload = iota // the address need not wait for fencing
 	SingleInstanceWorkload                 // a unit that runs on one machine at a time
@@ -46,16 +45,13 @@ func (s Workload) Stateless() bool { return s == StatelessWorkload }
 // Stores reports whether the site has storage.
 func (s Workload) Stores() bool { return s == StatefulWorkload }
 
-// Common implements [Values].
 func (p *Pair) Common() *Pair { return p }
 
 // Names returns the naming scheme of the site's resources, files and commands.
 func (p *Pair) Names() catalog.Site { return catalog.Site{Template: p.template, Name: p.Name} }
 
-// Noun is what messages call the site.
 func (p *Pair) Noun() string { return p.noun }
 
-// PeerOf returns the other machine of the two.
 func (p *Pair) PeerOf(node string) string {
 	if p.Nodes.First == node {
 		return p.Nodes.Second
@@ -92,7 +88,8 @@ var (
 		`^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
 )
 
-// FencingVariables returns the variables for fencing and notification. List them after those that workload reads.
+// FencingVariables returns the variables for fencing and notification. Variables are set in order, so the caller must list these
+// after the variables on which the result of workload depends.
 func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Variable {
 	return append(p.Fencing.variables(c, workload), form.Variable{
 		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
@@ -112,9 +109,9 @@ func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Vari
 }
 
 // valuesOf returns a value for each of the site's machines, or nil if the value is empty for any of them.
-func (p *Pair) valuesOf(c Cluster, ask func(inspect.Machine) string) (all []string) {
+func (p *Pair) valuesOf(c Cluster, valueOf func(inspect.Machine) string) (all []string) {
 	for _, node := range p.Nodes.List() {
-		all = append(all, ask(c.Machine(node)))
+		all = append(all, valueOf(c.Machine(node)))
 	}
 	if slices.Contains(all, "") {
 		return nil
@@ -122,14 +119,13 @@ func (p *Pair) valuesOf(c Cluster, ask func(inspect.Machine) string) (all []stri
 	return all
 }
 
-// joinedValues returns [Pair.valuesOf] as a comma-separated list.
-func (p *Pair) joinedValues(c Cluster, ask func(inspect.Machine) string) string {
-	return strings.Join(p.valuesOf(c, ask), ",")
+func (p *Pair) joinedValues(c Cluster, valueOf func(inspect.Machine) string) string {
+	return strings.Join(p.valuesOf(c, valueOf), ",")
 }
 
 // CommonValue returns the value that all of the site's machines have, or "" if they differ.
-func (p *Pair) CommonValue(c Cluster, ask func(inspect.Machine) string) string {
-	if different := Union(p.valuesOf(c, ask)); len(different) == 1 {
+func (p *Pair) CommonValue(c Cluster, valueOf func(inspect.Machine) string) string {
+	if different := Union(p.valuesOf(c, valueOf)); len(different) == 1 {
 		return different[0]
 	}
 	return ""

@@ -20,7 +20,7 @@ type Plan struct {
 	Creator string
 	// Properties are the steps that set cluster properties, just before the configuration is loaded.
 	Properties []Step
-	// Handover is nil unless a running service passes to the cluster.
+	// Handover is nil unless the cluster takes over a service that is already running outside it.
 	Handover *Handover
 }
 
@@ -34,7 +34,7 @@ type Handover struct {
 	Awaits []string
 }
 
-// Pending returns the nodes on which the command must run next. It applies if [Plan.LoadsOn] is false.
+// Pending returns the nodes on which the administrator must run --apply next. Call it only if [Plan.LoadsOn] is false.
 func (p Plan) Pending() []string {
 	if p.Handover == nil {
 		return slices.Sorted(maps.Keys(p.Steps))
@@ -101,11 +101,13 @@ func (p *Planner) Add(node string, s Step) {
 	}
 }
 
-// checkUnchanged refuses answers that would have no effect: a loaded site keeps its configuration and its files.
+// checkUnchanged refuses --apply with changed answers for a site that is already in the CIB. Such a site keeps its configuration
+// and its files, so the new answers would have no effect.
 func (p *Planner) checkUnchanged() {
 	before, err := p.Template.render(p.Template.LatestAnswers(p.Cluster))
-	onlySaved := before.Answers != p.Answers && len(p.Steps) == 0
-	if err == nil && before.Configuration == p.Configuration && !onlySaved {
+	// Different answers are fine if they lead to steps, as for a replacement machine whose disk has another name.
+	changesNothing := before.Answers != p.Answers && len(p.Steps) == 0
+	if err == nil && before.Configuration == p.Configuration && !changesNothing {
 		return
 	}
 	remedy := "crm configure edit"

@@ -10,9 +10,11 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file plans the steps of --apply that prepare each machine, and checks that it has the required software.
+// This file plans the steps of --apply that prepare each machine, and checks that it has the required software. A site is
+// "loaded" once its configuration is in the CIB. Its "answers" are its NAME=VALUE settings, which each prepared machine saves.
 
-// PrepareMachines plans for all members. storage plans one machine's side of the storage, and is nil without data.
+// PrepareMachines plans the steps for all cluster members. The callback storage plans the storage steps of one machine; it is
+// nil for a site without data.
 func (p *Planner) PrepareMachines(storage func(Side)) {
 	for _, m := range p.Cluster.Machines {
 		inPair := slices.Contains(p.Nodes.List(), m.Node)
@@ -90,7 +92,7 @@ func (p *Planner) SaveAnswers(m inspect.Machine) {
 // isHalfUpdated reports whether only the other machine has run --update. Saving new answers on this one would make a
 // later update mistake its old files for the owner's edits.
 func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
-	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // without files, nothing is mistaken
+	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // an AnyNumber site has no files
 		return false
 	}
 	own, latest := p.Template.normalizedAnswers(m), p.Template.normalizedAnswers(p.Cluster.LastPrepared())
@@ -100,14 +102,14 @@ func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
 
 // needsAttribute reports whether a machine lacks [Design.Attribute], and will not get it from the configuration.
 func (p *Planner) needsAttribute(m inspect.Machine) bool {
-	getsIt := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
-	return p.Attribute != "" && !p.Admits(m.Node) && !getsIt
+	setByLoading := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
+	return p.Attribute != "" && !p.Admits(m.Node) && !setByLoading
 }
 
 // Admits reports whether a node has [Design.Attribute], so that the cluster may run the site there.
 func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
 
-// writeFiles writes the site's files. Once it is loaded they are the owner's, and only missing ones are written.
+// writeFiles adds steps that write the site's files. A loaded site's files may be edited, so it gets only the missing ones.
 func (p *Planner) writeFiles(m inspect.Machine) {
 	for _, f := range p.Rendered.Files {
 		if old, has := m.Files[f.Path]; !has || !p.Loaded && old.Checksum != inspect.Checksum(f.Text) {
@@ -195,7 +197,6 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 	}
 }
 
-// moduleRemedy returns advice on how to get a missing kernel module.
 func moduleRemedy(m inspect.Machine) string {
 	if m.Distribution == "ubuntu" {
 		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
@@ -207,7 +208,8 @@ func moduleRemedy(m inspect.Machine) string {
 func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
 	var stop []string
 	for _, name := range n.Stopped {
-		if u := m.Units[name]; u.Name == name && (u.Enabled || u.Active) { // an alias is listed under its own name too
+		// If the names differ, name is only an alias of a unit that the list also has under its real name.
+		if u := m.Units[name]; u.Name == name && (u.Enabled || u.Active) {
 			stop = append(stop, name)
 		}
 	}
@@ -236,7 +238,8 @@ func disable(arguments string) string {
 
 // AllowInAppArmor adds the rules that the site's servers lack where a profile confines them.
 func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
-	inService := p.Loaded && m.Answers != "" // its owner may have written other rules to the same effect
+	// A machine that already serves the site is not refused: its administrator may have written equivalent rules.
+	inService := p.Loaded && m.Answers != ""
 	for _, profile := range m.Profiles {
 		switch missing := Without(n.AppArmor[profile.Program], profile.Rules); {
 		case len(missing) == 0:

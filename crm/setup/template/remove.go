@@ -24,7 +24,7 @@ const (
 	ByMount
 )
 
-// Removal is the plan of --remove for one machine. Work.Before deletes the resources, and Work.After cleans up.
+// Removal is the plan of --remove for one machine. The steps in Before delete the resources, and those in After clean up.
 type Removal struct {
 	Work
 	Outcome string // the closing message

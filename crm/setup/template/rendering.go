@@ -60,7 +60,8 @@ func (s Site) saveAnswersStep(r Rendering) Step {
 // savesRecords reports whether a machine runs a release after 1.2.0, which saves a record beside the answers.
 func savesRecords(m inspect.Machine) bool { return m.Rendered != nil }
 
-// SiteOn returns the site as a machine was prepared for it, with the texts of that time.
+// SiteOn returns the site as a machine was prepared for it: with the machine's saved answers and recorded texts. Without a valid
+// record, it reconstructs the texts that the machine's old release must have rendered.
 func (t *Template) SiteOn(m inspect.Machine) (Site, error) {
 	s, err := t.render(t.SavedAnswers(m))
 	if err != nil {
@@ -92,15 +93,16 @@ func (s Site) renderedBy(release frozen.Release) (r Rendering, known bool) {
 // release 1.2.0 did not update the unit files of 1.1.0, so one that is exactly as 1.1.0 wrote it counts as unedited.
 func (s Site) mergeBase(file, current string) string {
 	if path.Ext(file) == ".service" && current != "" {
-		if second, _ := s.renderedBy(frozen.Release11); current == second.Text(file) {
+		if release11, _ := s.renderedBy(frozen.Release11); current == release11.Text(file) {
 			return current
 		}
 	}
 	return s.Rendered.Text(file)
 }
 
-// renderedFor returns the texts that this machine must get to match its peer: a loaded site's recorded texts, those of
-// release 1.2.0 if a member still runs an old release, and otherwise today's.
+// renderedFor returns the configuration and files to install on this machine, which must match those of its peer. For a site
+// that is already in the CIB, these are the recorded texts. If a member still runs an old release, they are the texts of release
+// 1.2.0. Otherwise they are the texts of this release.
 func (s Site) renderedFor(c Cluster) (Rendering, error) {
 	if s.Template.Loaded(c) {
 		return s.inheritedFrom(c.LastPrepared()), nil
@@ -122,7 +124,7 @@ func (s Site) renderedFor(c Cluster) (Rendering, error) {
 // name of the disk, are merged into them.
 func (s Site) inheritedFrom(m inspect.Machine) Rendering {
 	running, err := s.Template.SiteOn(m)
-	if err != nil { // the plan refuses that
+	if err != nil { // the saved answers are invalid, which planning reports later
 		return s.Rendered
 	}
 	r := Rendering{Configuration: running.Rendered.Configuration}

@@ -14,7 +14,8 @@ import (
 // This file plans each machine's side of the storage: its half of a DRBD mirror, or its view of a shared disk or NFS
 // export. Only a blank disk may be formatted, and only one machine may ever create a site's data.
 
-// Unmarked is the mark of a side that no step has touched, or whose disk has been replaced since.
+// Unmarked is the [Side.Mark] of storage that no step has touched, or whose disk has been replaced since. Steps record their
+// progress, such as "formatted" or "has the data", in a mark file on each machine.
 const Unmarked datastep.Mark = ""
 
 // Side is the state of the storage on one machine of the pair. Get one from [Planner.Side].
@@ -25,7 +26,6 @@ type Side struct {
 	Mark    datastep.Mark // what earlier steps have done with it
 }
 
-// Side returns the state of the storage on a node of the pair.
 func (p *Planner) Side(node string) Side {
 	s := Side{Machine: p.Cluster.Machine(node), Storage: datastep.Storage{
 		Kind: p.Storage.Kind, Source: p.Storage.Text, Mount: p.Volume.Mount, Options: p.Volume.Options,
@@ -36,8 +36,8 @@ func (p *Planner) Side(node string) Side {
 	}
 	if p.Storage.OnDisks() {
 		s.Storage.Source = valueFor(p.Pair, p.Storage.Disks, node)
-		isOurs := func(d inspect.Disk) bool { return d.Path == s.Files[s.Storage.Source].Path }
-		if at := slices.IndexFunc(s.Disks, isOurs); at >= 0 {
+		isSiteDisk := func(d inspect.Disk) bool { return d.Path == s.Files[s.Storage.Source].Path }
+		if at := slices.IndexFunc(s.Disks, isSiteDisk); at >= 0 {
 			s.Disk = s.Disks[at]
 		}
 	}
@@ -54,7 +54,6 @@ func (p *Planner) Side(node string) Side {
 	return s
 }
 
-// PeerSide returns the side of the other machine.
 func (p *Planner) PeerSide(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
 
 // HasVolume reports whether the disk has the file system with the site's UUID.
@@ -65,7 +64,8 @@ func (s Side) HasVolume() bool {
 // Capacity returns the bytes that the disk has for a file system, after DRBD's metadata and a margin.
 func (s Side) Capacity() int64 {
 	const mebibyte = 1 << 20
-	return (s.Disk.Size - s.Disk.Size/16384 - mebibyte) / mebibyte * mebibyte
+	reserved := s.Disk.Size/16384 + mebibyte
+	return (s.Disk.Size - reserved) / mebibyte * mebibyte // rounded down to whole MiB
 }
 
 // hasRoomFor reports whether this side's disk is large enough for the data of another.
@@ -74,7 +74,7 @@ func (s Side) hasRoomFor(other Side) bool {
 	return s.Disk.Size >= other.Disk.Size || known && s.Capacity() >= volume.Size
 }
 
-// PlanSecondSide makes the disk of the machine that does not create the data the empty half of the mirror.
+// PlanSecondSide makes the blank disk of the machine that does not create the data the empty half of the DRBD mirror.
 func (p *Planner) PlanSecondSide(s Side) {
 	if p.Storage.IsMirrored() && s.Mark == Unmarked && p.MayFormat(s) {
 		what := "format the blank disk " + s.Storage.Source + " as the second half of the mirror"

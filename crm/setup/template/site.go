@@ -14,10 +14,11 @@ import (
 // Site is a template with all its variables set. A command gets it from [Template.Render], inspects the machines with
 // [Site.Questions], and carries out [Site.Plan].
 type Site struct {
-	Template *Template // for this one site
+	Template *Template // bound to this site's name
 	Values   Values
 	*Pair
-	// Design has this release's texts. Rendered has those that are installed, which may come from an earlier release.
+	// Design has the configuration and files as this release renders them. Rendered has the ones that are actually installed,
+	// which may come from an earlier release.
 	Design
 	Rendered Rendering
 	// Answers is the file in which the variables are saved, and from which the second machine learns them.
@@ -74,10 +75,8 @@ func (s Site) WithDate(configuration string) string {
 // Script is the configuration to load.
 func (s Site) Script() string { return s.WithDate(s.Rendered.Configuration) }
 
-// Members are all machines of the site.
 func (s Site) Members() []string { return slices.Concat(s.Nodes.List(), s.ExtraNodes()) }
 
-// ExtraNodes are the members besides the pair.
 func (d Design) ExtraNodes() (nodes []string) {
 	for _, f := range d.ExtraMachines {
 		nodes = append(nodes, f.Node)
@@ -90,11 +89,10 @@ type Output struct {
 	// Files have paths below the site's directory. The scripts come first, in the order in which they are loaded.
 	Files []File
 	Nodes []string // the site's machines
-	// Assumed is as in [Design].
+	// Assumed defines the existing resources that the scripts refer to, so that they can be verified offline.
 	Assumed string
 }
 
-// Output returns the site as crm template --output writes it.
 func (s Site) Output() Output {
 	o := s.OutputOf(s.Rendered.Configuration)
 	for _, f := range s.Rendered.Files {
@@ -136,7 +134,7 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 
 // Statements returns the arguments of the configuration's statements that begin with one of some keywords.
 func (s Site) Statements(keywords ...string) (found [][]string) {
-	all, _ := clitext.Statements(s.Script()) // the tests read all variants
+	all, _ := clitext.Statements(s.Script()) // cannot fail: the tests parse every variant of the templates
 	for _, st := range all {
 		if slices.Contains(keywords, st.Keyword()) {
 			found = append(found, st.Args())
@@ -153,7 +151,8 @@ func (s Site) IDs(keywords ...string) (ids []string) {
 	return ids
 }
 
-// RequiredResources returns the primitives that must run once a node is prepared: on any node, and on that node.
+// RequiredResources returns the primitives that must be running after node has been prepared. Those in somewhere may run on any
+// node; those in there must run on node itself.
 func (s Site) RequiredResources(node string) (somewhere, there []string) {
 	if i := slices.Index(s.ExtraNodes(), node); i >= 0 {
 		there = s.ExtraMachines[i].Runs

@@ -22,15 +22,19 @@ func (u Update) withoutStorage(c Cluster) (Update, error) {
 	if err != nil {
 		return Update{}, err
 	}
+	// With CarryOver, a change of variables touches only their lines in the configuration. The change comes either from
+	// this command line (overrides), or from an update that has already run on another machine (catchesUp).
 	u.overrides = t.CarryOver != nil && len(u.Given) > 0
-	catchesUp := t.CarryOver != nil && u.From.Answers != u.To.Answers // with a change made on another machine
+	catchesUp := t.CarryOver != nil && u.From.Answers != u.To.Answers
 	if u.overrides || catchesUp {
 		u.To.Rendered.Configuration = t.CarryOver(latest.Rendered.Configuration, u.To.Configuration)
 	}
 	u.nextRecord = u.To.Rendered
 	u.PeerUpdated = isCurrent(c.LastPrepared()) && !u.overrides
 	u.Active = !u.PeerUpdated
-	if u.Active { // this machine may have missed an update, which would then be mistaken for the owner's edit
+	if u.Active {
+		// Merge from the newest record of any machine. If this machine missed an earlier update, its own record would
+		// make that update's changes look like manual edits.
 		latest.today = u.From.today
 		u.From = latest
 	}
@@ -60,7 +64,8 @@ func errOfflineOrOlder(node string) error {
 		"%s is offline or runs an earlier release of Systole; start or upgrade it first", node)
 }
 
-// unprepared returns the reachable machines of an AnyNumber site that have not saved answers yet.
+// unprepared returns the reachable machines of the site on which --apply has not run yet. It returns nil unless the template
+// allows any number of machines, since only then can an update add one.
 func (s Site) unprepared(c Cluster) []string {
 	if !s.Template.AnyNumber {
 		return nil

@@ -22,7 +22,6 @@ type Step struct {
 	_ [0]func() // forbids ==, which would panic on an action that has a list
 }
 
-// Equal reports whether two steps do the same.
 func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
 
 // Work lists the steps before and after one commit to the CIB.
@@ -33,7 +32,6 @@ type Work struct {
 	After []Step
 }
 
-// SetAttribute is the script that gives a node an attribute.
 func SetAttribute[Name ~string](node string, name Name, value string) string {
 	return "crm node attribute " + node + " set " + string(name) + " " + value
 }

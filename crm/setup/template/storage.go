@@ -27,10 +27,9 @@ type Storage struct {
 	NFSOptions string // only for NFS
 }
 
-// Source is the value of the variable storage.
 type Source struct {
 	Kind   datastep.Kind
-	Disks  form.Both[string] // unless it is NFS
+	Disks  form.Both[string] // each machine's disk; empty for NFS
 	Server string            // only for NFS
 	// Text is the variable's value. For NFS that is the export.
 	Text string
@@ -39,10 +38,8 @@ type Source struct {
 // IsMirrored reports whether each machine has a disk, and DRBD keeps them alike.
 func (s Source) IsMirrored() bool { return s.Kind == datastep.Mirrored }
 
-// IsNFS reports whether the data is on another server.
 func (s Source) IsNFS() bool { return s.Kind == datastep.NFS }
 
-// OnDisks reports whether the storage is a mirror or a shared disk.
 func (s Source) OnDisks() bool { return s.IsMirrored() || s.Kind == datastep.Shared }
 
 // MirrorOrNFS and AnySource parse the variable storage. Only AnySource accepts a shared disk.
@@ -151,7 +148,6 @@ func (p *Pair) MinorVariable(c Cluster) form.Variable {
 	}
 }
 
-// NFSVariable returns the variable for the mount options of an export.
 func (p *Pair) NFSVariable() form.Variable {
 	return form.Variable{
 		Name: "nfs-options", Value: form.Bind(&p.Storage.NFSOptions, form.MountOptions),
@@ -161,7 +157,8 @@ func (p *Pair) NFSVariable() form.Variable {
 	}
 }
 
-// SmallestDisk has room for an empty database. It keeps out the partitions of boot loaders, which are blank too.
+// SmallestDisk is the minimum size of a usable disk, in bytes; it has room for an empty database. The limit also keeps boot
+// loader partitions, which look blank, from being offered.
 const SmallestDisk = 400 << 20
 
 func blankDisks(m inspect.Machine) (names []string) {
@@ -185,7 +182,6 @@ const (
 	firstMirrorPort = 7788
 )
 
-// MirrorPort is the TCP port of DRBD's traffic.
 func (s Storage) MirrorPort() uint16 { return uint16(firstMirrorPort + s.Minor) }
 
 // kernelDevice returns a path in /sys that exists only while the DRBD device is configured, unlike its file in /dev. It
@@ -215,8 +211,8 @@ type Volume struct {
 	Mount   string
 	Type    string
 	Options string
-	UUID    string // of a file system that the template makes before there is a mirror
-	// MarkFile records on each machine what a step has done with its side.
+	UUID    string // for mkfs, if the template formats the disk directly and not through DRBD
+	// MarkFile is a local file in which each machine records the state of its storage, such as "formatted".
 	MarkFile string
 }
 

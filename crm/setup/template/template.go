@@ -22,7 +22,6 @@ import (
 // afterwards, and must not change the values.
 type Values interface {
 	Updater
-	// Common returns the embedded Pair.
 	Common() *Pair
 	// Variables binds each variable to a field. Their Find functions detect values in c.
 	Variables(c Cluster) []form.Variable
@@ -52,7 +51,7 @@ type Template struct {
 	AnyNumber bool
 	// New returns empty values. They may also be a [Remover].
 	New func() Values
-	// Imply adds the answers that other answers determine. It may be nil.
+	// Imply adds the answers that follow from other answers, as bmc= implies after-crash=fence. It may be nil.
 	Imply func(form.Answers)
 	// UpgradeAnswers adds to saved answers what an earlier release did not save. It may be nil.
 	UpgradeAnswers func(form.Answers)
@@ -61,7 +60,7 @@ type Template struct {
 	CarryOver func(running, changed string) string
 
 	site    string // the site's name, set by ForSite
-	leading Values // has only the leading variables set; nil for a site without a name
+	leading Values // only the variables that decide what to inspect (form.Variable.Leading); nil for an unnamed site
 }
 
 // Names returns the naming scheme of the site's resources, files and commands.
@@ -74,7 +73,8 @@ func (t *Template) newValues() Values {
 	return v
 }
 
-// variables binds v. Variables added after release 1.2.0 become Implicit, so that it can still read the answers.
+// variables returns the variables, bound to the fields of v. Those added after release 1.2.0 are marked Implicit (not saved
+// while they have their default), so that a machine with that release can still read the saved answers.
 func (t *Template) variables(v Values, c Cluster) []form.Variable {
 	all := v.Variables(c)
 	for i := range all {
@@ -145,7 +145,6 @@ func (t *Template) SavedAnswers(m inspect.Machine) form.Answers {
 	return answers
 }
 
-// LatestAnswers returns the newest saved answers of any machine.
 func (t *Template) LatestAnswers(c Cluster) form.Answers { return t.SavedAnswers(c.LastPrepared()) }
 
 // normalizedAnswers returns a machine's answers as this release would save them, or none if they are invalid.
@@ -157,9 +156,11 @@ func (t *Template) normalizedAnswers(m inspect.Machine) form.Answers {
 // Loaded reports whether the site is in the CIB: a machine has saved answers, and its resources exist.
 func (t *Template) Loaded(c Cluster) bool {
 	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
-	placedAlone := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
-	onlyAddress := has(catalog.VIP) && (t.site != "" || t.AnyNumber && placedAlone)
-	return len(t.LatestAnswers(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.Main, has))
+	// A site may consist of only a virtual IP. An unnamed VIP could belong to any template, so it counts only together
+	// with the location constraint that an AnyNumber template creates.
+	hasVIPConstraint := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
+	hasOwnVIP := has(catalog.VIP) && (t.site != "" || t.AnyNumber && hasVIPConstraint)
+	return len(t.LatestAnswers(c)) > 0 && (hasOwnVIP || slices.ContainsFunc(t.Main, has))
 }
 
 // render makes a site with this release's texts. Unanswered variables get their defaults.

@@ -46,8 +46,8 @@ func (t Trial) remoteQuestion(c Cluster, node string) inspect.Trial {
 	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
 }
 
-// trialsOn returns the trials to evaluate for one machine, without [Site.unmanagedTrials]. For a loaded site, those are
-// only the checks of units that the cluster does not run there yet.
+// trialsOn returns the trials to evaluate for one machine, except those of unmanaged servers. If the site is already in the CIB,
+// it returns only the unit checks that are new to this machine; the cluster is monitoring the others.
 func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	if !s.Template.Loaded(c) {
 		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Unmanaged != "" })
@@ -153,7 +153,7 @@ func (f *trialReport) evaluateUnit(t Trial, node string, r inspect.TrialResult) 
 	switch {
 	case r.Outcome == inspect.OutOfReach:
 		f.warn("the check of %s was not tried on %s, because the server may listen only at %s", t.Unit, node, t.At)
-	case r.Answer == "": // it has passed, or does not run
+	case r.Answer == "": // the check has passed, or the unit is not running
 	case r.Outcome == inspect.Closed && t.Check.Spec().Kind == check.Alive:
 		f.warn("%s; the cluster only warns of that; correct port=, or let the server listen on all addresses", failure)
 	case t.DataOn != "" && t.DataOn != node:
@@ -188,13 +188,13 @@ func (f *trialReport) evaluateRealServer(t Trial, node string, r inspect.TrialRe
 
 func (t Trial) remedy(r inspect.TrialResult) string {
 	spec := t.Check.Spec()
-	isPlain := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
+	isPlainHTTP := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
 	// A TLS port answers plain HTTP with status 400, or with something that is not HTTP.
-	hasStatus := strings.HasPrefix(r.Answer, "HTTP status") && !strings.HasPrefix(r.Answer, "HTTP status 400")
+	serverSpeaksHTTP := strings.HasPrefix(r.Answer, "HTTP status") && !strings.HasPrefix(r.Answer, "HTTP status 400")
 	switch {
 	case r.Outcome == inspect.Closed:
 		return "correct port=, or let the server listen on all addresses"
-	case isPlain && !hasStatus:
+	case isPlainHTTP && !serverSpeaksHTTP:
 		return "correct check= or port=; for a server that speaks TLS, specify check=https:" + spec.Path
 	}
 	return "repair the server, or correct check= or port="

@@ -11,7 +11,7 @@ import (
 // This file evaluates the trial of an unmanaged server, one that the cluster does not run (vip with service=none). The
 // check only decides where the virtual IP may go, so the results of all machines are evaluated together.
 
-// unmanagedTrials returns the trials of unmanaged servers, except those that already run on the same set of machines.
+// unmanagedTrials returns the trials of unmanaged servers, except checks that the cluster already runs on the same machines.
 func (s Site) unmanagedTrials(c Cluster) []Trial {
 	var running Site
 	if s.Template.Loaded(c) {
@@ -23,8 +23,9 @@ func (s Site) unmanagedTrials(c Cluster) []Trial {
 	})
 }
 
-// evaluateUnmanaged requires a primary's check to pass on exactly one node. Any other check must pass somewhere, and
-// get a wrong answer nowhere. A server that is merely down causes a warning.
+// evaluateUnmanaged evaluates one trial over all nodes. With follow=primary, the check identifies the primary server, so it must
+// pass on exactly one node. Otherwise it must pass on at least one node, and get a wrong answer on none. A server that is merely
+// down causes a warning.
 func (f *trialReport) evaluateUnmanaged(t Trial, c Cluster, nodes []string) {
 	var passing []string
 	var wrong, down []string // the responses of the nodes that do not pass

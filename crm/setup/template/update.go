@@ -20,13 +20,12 @@ import (
 type Updater interface {
 	// IsActive reports whether the site currently runs on a machine.
 	IsActive(m inspect.Machine) bool
-	// UpdatedAnswers applies changes to the saved answers. It is called with only the leading variables set.
+	// UpdatedAnswers applies changes to the saved answers. The receiver has only the variables that identify the site set.
 	UpdatedAnswers(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
 	// PlanUpdate is called on the new values. It completes plan for this machine, and reports errors with p.Refuse.
 	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
 }
 
-// Changeable returns the variables that an update can change.
 func (t *Template) Changeable() []string {
 	return form.Names(form.Settable(t.Variables()), func(v form.Variable) bool { return v.Update == form.Changeable })
 }
@@ -43,12 +42,12 @@ type Update struct {
 	Next string
 	// NextIsOlder is true if Next must first upgrade Systole.
 	NextIsOlder bool
-	// Given are the changes on the command line. Once are the answers there that apply to this run only.
+	// Given are the NAME=VALUE arguments that change the site. Once are those that apply to this run only.
 	Given, Once form.Answers
 
 	// nextRecord is what this machine saves as the base for the next update.
 	nextRecord Rendering
-	// removesVotes is true if voting-nodes=data has yet to be set, which either machine of the pair can do.
+	// removesVotes is true if the update must still set voting-nodes=data, so that machines without data do not vote.
 	removesVotes bool
 	// overrides is true if Given must be written to the CIB even with unchanged answers, to replace the owner's edits.
 	overrides bool
@@ -124,14 +123,15 @@ func (t *Template) IsExtraMachine(c Cluster) bool {
 	return err == nil && slices.Contains(s.ExtraNodes(), c.Here)
 }
 
-// compareWith sets the fields that depend on whether the peer has been updated.
+// compareWith sets PeerUpdated, Next, NextIsOlder and nextRecord, by comparing the peer's saved state with the update's target.
 func (u *Update) compareWith(peer inspect.Machine) {
-	theirs := u.From.Rendered
+	peerRendering := u.From.Rendered
 	if s, err := u.To.Template.SiteOn(peer); err == nil && peer.Answers != "" {
-		theirs = s.Rendered
+		peerRendering = s.Rendered
 	}
 	sameAnswers := peer.Answers == u.To.Answers.Text
-	isCurrent := sameAnswers && theirs.equal(u.To.Rendered)
+	isCurrent := sameAnswers && peerRendering.equal(u.To.Rendered)
+	// A peer with an old release cannot render the new texts. If it has the same answers, it is as current as it can be.
 	u.NextIsOlder = sameAnswers && !isCurrent && !savesRecords(peer)
 	u.PeerUpdated = isCurrent || u.NextIsOlder
 	if !isCurrent && peer.Answers != "" {
@@ -139,7 +139,7 @@ func (u *Update) compareWith(peer inspect.Machine) {
 	}
 	u.nextRecord = u.To.Rendered
 	if !u.Active { // the cluster has the configuration that the other machine has merged
-		u.nextRecord.Configuration = theirs.Configuration
+		u.nextRecord.Configuration = peerRendering.Configuration
 	}
 }
 
@@ -157,7 +157,6 @@ func (u Update) blocker(peer inspect.Machine) error {
 	return nil
 }
 
-// Done reports whether this machine is up to date.
 func (u Update) Done() bool {
 	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.nextRecord) && !u.removesVotes && !u.overrides
 }
@@ -167,7 +166,6 @@ func (u Update) Changes(path string) bool {
 	return u.From.Rendered.Text(path) != u.To.Rendered.Text(path)
 }
 
-// Revision is the change of one file.
 type Revision struct {
 	Path          string
 	Before, After string
@@ -186,7 +184,7 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 		base := u.From.mergeBase(f.Path, current)
 		r := Revision{Path: f.Path, Before: current, Check: f.Check}
 		r.After, r.Skipped = merge.Text(base, current, f.Text)
-		if current == "" && base != "" { // the owner has moved it
+		if current == "" && base != "" { // the owner has deleted or moved the file, so do not recreate it
 			command := u.To.Names().Command("--output DIR/")
 			r.After, r.Skipped = "", []string{"the whole file, which does not exist; " + command + " writes a copy"}
 		}
@@ -202,8 +200,7 @@ type UpdatePlan struct {
 	Work
 	// Base and Wanted are the old and new crm scripts. The active machine merges their difference into the CIB.
 	Base, Wanted string
-	// Warnings are what the user should know before agreeing.
-	Warnings []string
+	Warnings     []string
 	// Revise makes a further change to the merged configuration, or refuses the update. It may be nil.
 	Revise func(configuration *cib.Element) (*cib.Element, error)
 	// Effect describes how the change affects the running site. The default message says that resources restart.
@@ -242,7 +239,7 @@ func (u Update) NewNodeStatements() (all []clitext.Statement) {
 	return all
 }
 
-// Finish returns the last step, which saves the answers. Until that is done, running the update again repeats it.
+// Finish returns the last step, which saves the answers. If the update is interrupted before this step, it can be run again.
 func (u Update) Finish() Step { return u.To.saveAnswersStep(u.nextRecord) }
 
 // UnpreparedNodes returns the machines that the update adds, and on which --apply has yet to run.

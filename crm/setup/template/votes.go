@@ -10,8 +10,9 @@ import (
 	"systole/crm/options"
 )
 
-// This file decides whether a farm sets voting-nodes=data. That takes the votes from the machines without data, so that
-// the quorum depends only on the pair and on witnesses. The exception is watchdog fencing, which needs three voters.
+// This file decides whether a farm (a pair of machines with the data, plus machines without data) sets voting-nodes=data. That
+// option takes the quorum votes from the machines without data, whose votes are called "spare" here. Quorum then depends only on
+// the pair and on witnesses. The spare votes stay if watchdog fencing needs them to reach three voters.
 
 // Voters is how many machines vote once the site is set up.
 func (s Site) Voters(c Cluster) int {
@@ -28,8 +29,9 @@ func (s Site) Voters(c Cluster) int {
 // splitVoters divides the members into those that always vote, and the spare ones that voting-nodes=data leaves out.
 func (s Site) splitVoters(c Cluster) (essential, spare []string) {
 	for node, attributes := range c.Attributes {
-		dispensed := slices.Contains(s.ExtraNodes(), node) && c.SkipFencingSteps(node) != nil
-		if !cib.True(attributes["witness"]) && (dispensed || !controller.WantsFencing(attributes)) {
+		// A node without data is recognized by its exemption from fencing, which the plan may be about to add.
+		willBeExempt := slices.Contains(s.ExtraNodes(), node) && c.SkipFencingSteps(node) != nil
+		if !cib.True(attributes["witness"]) && (willBeExempt || !controller.WantsFencing(attributes)) {
 			spare = append(spare, node)
 		} else {
 			essential = append(essential, node)
@@ -56,6 +58,7 @@ func (s Site) hasSpareVotes(c Cluster) bool {
 	return s.Grows && spare != nil && !chosen
 }
 
+// removesVotes reports whether the plan sets voting-nodes=data. All members must run a release that knows the option.
 func (s Site) removesVotes(c Cluster) bool {
 	return s.hasSpareVotes(c) && !s.needsSpareVotes(c) && c.Outdated == nil
 }
@@ -73,13 +76,13 @@ func (s Site) voteSteps(c Cluster) []Step {
 
 // VoteWarnings say why the machines without data keep their votes.
 func (s Site) VoteWarnings(c Cluster) []string {
-	const price = "the machines without data keep their votes, so the site stops when half of the voters are off; "
+	const consequence = "the machines without data keep their votes, so the site stops when half of the voters are off; "
 	switch {
 	case !s.hasSpareVotes(c):
 	case s.needsSpareVotes(c):
-		return []string{price + "watchdog fencing needs those votes, unless the cluster has a witness"}
+		return []string{consequence + "watchdog fencing needs those votes, unless the cluster has a witness"}
 	case c.Outdated != nil:
-		return []string{price + "upgrade Systole on " + strings.Join(c.Outdated, ", ") + ", and then run " +
+		return []string{consequence + "upgrade Systole on " + strings.Join(c.Outdated, ", ") + ", and then run " +
 			s.Names().Command("--update")}
 	}
 	return nil

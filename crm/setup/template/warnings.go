@@ -51,12 +51,13 @@ func (s Site) FailoverSummary(c Cluster) string {
 	}
 	hasMajority := s.Voters(c) > 2
 	workload := s.Values.Workload()
-	price := commonTexts.Render("price.txt", struct {
+	runsOnce := workload == SingleInstanceWorkload
+	needsConfirmation := hasMajority && policy == options.TakeoverOnConfirmation
+	summary := commonTexts.Render("price.txt", struct {
 		*Pair
 		Workload                        Workload
 		RunsOnce, HasMajority, Confirms bool
 		Tiebreaker                      string
-	}{s.Pair, workload, workload == SingleInstanceWorkload, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,
-		s.effectiveTiebreaker(c)})
-	return strings.TrimSpace(s.Caveat + "\n" + price)
+	}{s.Pair, workload, runsOnce, hasMajority, needsConfirmation, s.effectiveTiebreaker(c)})
+	return strings.TrimSpace(s.Caveat + "\n" + summary)
 }

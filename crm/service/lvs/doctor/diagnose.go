@@ -140,7 +140,8 @@ func (d *diagnosis) checkService(director *Facts, s Service) {
 	if len(d.findings) == before {
 		d.checkTrials(director, s)
 	}
-	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) { // same remedy
+	// A dropped FIN needs the same firewall rules as NATReplies, so it is not reported in addition.
+	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) {
 		d.checkFINs(director, s)
 	}
 }
@@ -180,7 +181,7 @@ func (d *diagnosis) nodeWithMAC(hardware string) *Facts {
 	return nil
 }
 
-// checkVIP checks that a real server has the virtual IP, and does not answer ARP for it. device is for the advice.
+// checkVIP checks that a real server has the virtual IP, and does not answer ARP for it. device is named in the remedy.
 func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 	if !vip.IsValid() { // a firewall mark does not say which address its packets have
 		return
@@ -197,7 +198,7 @@ func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 		if !l.Up || l.Hardware == "" {
 			continue
 		}
-		if v := n.effectiveSysctl("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 { // these ignore addresses on lo
+		if v := n.effectiveSysctl("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 { // with these values, the kernel does not answer for addresses on lo
 			wrong = append(wrong, fmt.Sprintf("arp_ignore on %s is %d, not 1", l.Name, v))
 		}
 		if v := n.effectiveSysctl("arp_announce", l.Name); v < 2 {
@@ -212,7 +213,7 @@ func (d *diagnosis) checkVIP(n *Facts, vip netip.Addr, device string) {
 
 // tunnelOf returns a tunnel's receiving device, its kernel module, and the bytes that it adds to a packet.
 func tunnelOf(r RealServer, v4 bool) (device, module string, overhead int) {
-	header := 20
+	header := 20 // the outer IPv4 header; that of IPv6 has 40 bytes
 	if !r.Addr.Addr().Is4() {
 		header = 40
 	}
@@ -253,9 +254,9 @@ func (d *diagnosis) checkTunnel(director, n *Facts, r RealServer, vip netip.Addr
 
 // checkTunnelMTU checks that the largest packet which the real server's MSS allows fits through the tunnel.
 func (d *diagnosis) checkTunnelMTU(director, n *Facts, r RealServer, overhead int) {
-	inner, ok := director.route(r.Addr.Addr())
+	toRealServer, ok := director.route(r.Addr.Addr())
 	outside, known := n.externalRoute(r.Addr.Addr().Is4())
-	if !ok || !known || inner.MTU == 0 || outside.MTU == 0 {
+	if !ok || !known || toRealServer.MTU == 0 || outside.MTU == 0 {
 		return
 	}
 	headers := 40 // of IP and TCP
@@ -266,7 +267,7 @@ func (d *diagnosis) checkTunnelMTU(director, n *Facts, r RealServer, overhead in
 	if outside.MSS > 0 {
 		largest = min(largest, outside.MSS+headers)
 	}
-	if fits := inner.MTU - overhead; largest > fits {
+	if fits := toRealServer.MTU - overhead; largest > fits {
 		d.report(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d bytes fit through the tunnel from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
 			fmt.Sprintf("raise the MTU between director and real servers by %d, or run this on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
@@ -319,6 +320,7 @@ func (d *diagnosis) checkTrials(director *Facts, s Service) {
 		for _, t := range n.Trials {
 			arrived := director.stateOf(t) != ""
 			portIsOpen := arrived || t.Failed < t.Times
+			// A node that has the virtual IP itself makes no test connections, but may have sent the raw SYN and FIN.
 			onlyTraced := t.Times == 0 && t.Client.IsValid() && director.Traced != nil
 			switch {
 			case t.To != s.Addr: // a trial of another service
@@ -350,11 +352,12 @@ func (d *diagnosis) bypassesDirector(n *Facts, s Service) bool {
 			return true
 		}
 		if server != nil && slices.ContainsFunc(server.Replies, func(p survey.Reply) bool { return p.Port == r.Addr.Port() }) {
-			return false
+			return false // a policy rule sends this server's replies through the director
 		}
 		toServer, ok := n.route(r.Addr.Addr())
 		toVIP, known := n.route(s.Addr.Addr())
-		return ok && toServer.Device != "" && !toServer.Gateway.IsValid() && (!known || toVIP.Device == toServer.Device)
+		onServerSubnet := ok && toServer.Device != "" && !toServer.Gateway.IsValid()
+		return onServerSubnet && (!known || toVIP.Device == toServer.Device)
 	})
 }
 
@@ -369,7 +372,6 @@ func (f *Facts) isActiveDirector(s Service) bool {
 	})
 }
 
-// devicesWith returns the network devices that have an address.
 func (f *Facts) devicesWith(ip netip.Addr) (devices []string) {
 	for _, a := range f.Addresses {
 		if a.IP == ip && ip.IsValid() && !ip.IsLoopback() {

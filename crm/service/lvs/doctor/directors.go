@@ -16,7 +16,9 @@ func Directors(root *cib.Element, now time.Time) []string {
 	var active, probed []string
 	for i := range s.Resources {
 		r := &s.Resources[i]
-		if c := r.Config; c == nil || r.Orphan || !(c.Provider == "systole" && c.Type == "ipvs" || c.Type == "ldirectord") {
+		c := r.Config
+		isDirector := c != nil && (c.Provider == "systole" && c.Type == "ipvs" || c.Type == "ldirectord")
+		if !isDirector || r.Orphan {
 			continue
 		}
 		for j := range s.Nodes {

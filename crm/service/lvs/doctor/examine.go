@@ -36,7 +36,7 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 			continue
 		}
 		trace := traces[k]
-		if strings.Contains(trace.Error, `unknown field "follow"`) {
+		if strings.Contains(trace.Error, `unknown field "follow"`) { // "follow" is the JSON key of Questions.Trace
 			trace.Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
 		}
 		n.Traced, n.Error = trace.Traced, cmp.Or(n.Error, trace.Error)
@@ -52,7 +52,8 @@ func FollowUpQuestions(nodes []Facts) Questions {
 	for i := range nodes {
 		for _, s := range nodes[i].Services {
 			if s.Addr.IsValid() && nodes[i].isActiveDirector(s) {
-				q.VIPs, q.Toward = append(q.VIPs, s.Addr.Addr()), append(q.Toward, s.Addr.Addr())
+				q.VIPs = append(q.VIPs, s.Addr.Addr())
+				q.Toward = append(q.Toward, s.Addr.Addr())
 				if s.TCP && s.Addr.Port() != 0 {
 					q.Connect = append(q.Connect, Trial{To: s.Addr, Times: 2 * len(s.Servers)})
 				}

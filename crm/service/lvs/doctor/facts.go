@@ -61,7 +61,6 @@ type Service struct {
 	Down []string `json:"down,omitempty"`
 }
 
-// RealServer is a real server of a service.
 type RealServer struct {
 	Addr    netip.AddrPort   `json:"addr"`
 	Forward table.Forward    `json:"forward"`
@@ -75,7 +74,8 @@ type TrialResult struct {
 	Times  int            `json:"times"`
 	Failed int            `json:"failed"`
 	Error  string         `json:"error,omitempty"` // the last one
-	// Client is the source address of one more connection, a raw SYN and FIN, which [TraceRequest] looks up.
+	// Client is the source address of an additional test connection, which consists only of a raw SYN and FIN. The directors
+	// later look it up in their connection tables, to see whether both packets have arrived.
 	Client netip.AddrPort `json:"client,omitzero"`
 }
 
@@ -86,7 +86,7 @@ func Collect(ctx context.Context, node string, q Questions) Facts {
 	if f.Facts, err = survey.Look(ctx, q.Questions); err != nil {
 		f.Error = err.Error()
 	}
-	if f.Modules["ip_vs"] == "loaded" { // a query would load the module
+	if f.Modules["ip_vs"] == "loaded" { // otherwise, querying IPVS would load the module as a side effect
 		if f.Services, err = services(); err != nil {
 			f.Error = err.Error()
 		}

@@ -25,7 +25,6 @@ type TraceRequest struct {
 	SyncPeers map[string][]string `json:"partners,omitempty"`
 }
 
-// TraceResult is a director's answer to a [TraceRequest].
 type TraceResult struct {
 	// States has the TCP state of each test connection in the IPVS connection table, by client.
 	States map[netip.AddrPort]string `json:"states,omitempty"`
@@ -52,7 +51,8 @@ func traceRequest(nodes []Facts) *TraceRequest {
 	return q
 }
 
-// trace sets f.Traced. All nodes run it at once, and each both sends and awaits sync probes, as roles may change.
+// trace sets f.Traced. All nodes run it at the same time. Each director both sends and awaits test messages on the IPVS sync
+// port, because a failover reverses the direction of the sync traffic.
 func (f *Facts) trace(ctx context.Context, q TraceRequest) (err error) {
 	var got TraceResult
 	if peers := q.SyncPeers[f.Node]; peers != nil && f.Sync != nil {
@@ -93,7 +93,7 @@ func (d *diagnosis) checkSync(n *Facts) {
 // checkFINs reports a test connection that is stuck in SYN_RECV: its SYN reached the director, but its FIN did not.
 func (d *diagnosis) checkFINs(director *Facts, s Service) {
 	if s.masqueraded() != nil && director.Settings[conntrack] == "1" {
-		return // connection tracking then knows the real connections, and rightly drops the FIN of a trial
+		return // connection tracking then accepts the FINs of real connections, and drops only our handshake-less one
 	}
 	for _, n := range d.Nodes {
 		if slices.ContainsFunc(n.Trials, func(t TrialResult) bool { return t.To == s.Addr && director.stateOf(t) == "SYN_RECV" }) {

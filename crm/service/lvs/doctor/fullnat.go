@@ -16,7 +16,7 @@ import (
 
 // This file collects and checks the facts for forward=fullnat, which also translates the client's source address.
 
-// FullNAT describes a service's source NAT. IPVS, and so an older release, sees its servers as masqueraded.
+// FullNAT describes a service's source NAT. In the kernel's IPVS table, its servers appear as ordinary NAT (masqueraded) servers.
 type FullNAT struct {
 	Servers []netip.AddrPort `json:"servers"`           // whose connections are to be translated
 	Missing []netip.AddrPort `json:"missing,omitempty"` // those of them for which the kernel has no rule
@@ -32,22 +32,22 @@ const (
 
 // collectFullNAT compares the FULLNAT servers of the local directors with the kernel's SNAT rules, which it only reads.
 func (f *Facts) collectFullNAT(running []control.Status) error {
-	read := map[fullnat.Firewall][]string{}
+	rulesOf := map[fullnat.Firewall][]string{}
 	for _, st := range running {
 		for _, v := range st.Services {
 			i := slices.IndexFunc(f.Services, func(s Service) bool { return s.Service == v.Service })
 			if i < 0 || v.FullNAT == nil {
 				continue
 			}
-			place := fullnat.Firewall{Resource: st.Resource, Family: f.Services[i].family(), Backend: fullnat.Backend(v.FullNAT.Backend)}
-			if _, known := read[place]; !known {
-				rules, err := place.Read()
+			firewall := fullnat.Firewall{Resource: st.Resource, Family: f.Services[i].family(), Backend: fullnat.Backend(v.FullNAT.Backend)}
+			if _, known := rulesOf[firewall]; !known {
+				rules, err := firewall.Read()
 				if err != nil {
 					return err
 				}
-				read[place] = rules
+				rulesOf[firewall] = rules
 			}
-			f.Services[i].FullNAT = translationOf(f.Services[i], v, read[place])
+			f.Services[i].FullNAT = translationOf(f.Services[i], v, rulesOf[firewall])
 		}
 	}
 	for _, key := range []string{conntrack, conntrackCount, conntrackMax} {
@@ -58,7 +58,8 @@ func (f *Facts) collectFullNAT(running []control.Status) error {
 	return nil
 }
 
-// translationOf lists the servers that are configured for FULLNAT or have a rule, as sorry and draining servers may.
+// translationOf describes a service's source NAT. It lists the servers that are configured for FULLNAT, and also those that only
+// have a rule in the kernel, such as a fallback ("sorry") server or a removed server that is still draining.
 func translationOf(s Service, reported director.Virtual, rules []string) *FullNAT {
 	n := &FullNAT{Local: reported.FullNAT.Local}
 	for _, r := range s.Servers {
@@ -102,9 +103,9 @@ func (d *diagnosis) checkFullNAT(director *Facts, s Service) {
 		d.report(FullNATRules, director.Node, conntrack+" is 0, so the firewall does not translate the source address of packets that IPVS forwards", repairs)
 	}
 	count, _ := strconv.Atoi(director.Settings[conntrackCount])
-	if most, _ := strconv.Atoi(director.Settings[conntrackMax]); most > 0 && count >= most/10*9 {
-		d.report(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, most),
-			fmt.Sprintf("add this line to the director's services parameter or config file: sysctl %s=%d", conntrackMax, 2*most))
+	if limit, _ := strconv.Atoi(director.Settings[conntrackMax]); limit > 0 && count >= limit/10*9 {
+		d.report(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, limit),
+			fmt.Sprintf("add this line to the director's services parameter or config file: sysctl %s=%d", conntrackMax, 2*limit))
 	}
 	for _, local := range s.FullNAT.Local {
 		if len(director.devicesWith(local)) == 0 {

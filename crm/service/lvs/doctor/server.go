@@ -12,7 +12,6 @@ import (
 
 // ServerOptions configures [NewServer].
 type ServerOptions struct {
-	// Node is this node's name.
 	Node string
 	// Members lists the nodes of the cluster.
 	Members func() []cluster.Member
@@ -26,7 +25,6 @@ type Server struct{ o ServerOptions }
 // NewServer makes a Server; mount its handlers.
 func NewServer(o ServerOptions) *Server { return &Server{o} }
 
-// AdminPrefix is where [Server.AdminHandler] is mounted.
 const AdminPrefix = api.PathCluster + "lvs/"
 
 var factsRoute = rpc.Route[Questions, Facts]{Path: rpc.Prefix + "lvs/facts", Limit: maxBody}

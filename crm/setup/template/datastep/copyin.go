@@ -10,28 +10,29 @@ import (
 	"strings"
 )
 
-// CopyIn copies local directories to the storage of a service that has been paused on this machine, for --update. The
-// originals stay, and what the storage had under the same name is moved to a directory named replaced.*. The step fails
-// if anything writes to the originals during the copy.
+// CopyIn is the step of --update that adds local directories to a service's storage. The service must be stopped, with its
+// storage still mounted on this machine (see [Pause]). The originals stay. If the storage already has such a directory, that is
+// moved to a directory named replaced.*. The step fails if anything writes to the originals during the copy.
 type CopyIn struct {
 	Service Service
 	Dirs    []string
 }
 
-// Run implements [Action].
 func (c CopyIn) Run(ctx context.Context, h Host) error {
 	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.copyOrDiscard)
 }
 
 // copyOrDiscard copies the directories. After a failure it removes the partial copy, which may have filled the storage.
 func (c CopyIn) copyOrDiscard(ctx context.Context, h Host) error {
-	err := c.Service.copyIn(c.Dirs)(ctx, h)
+	copyDirs := c.Service.copyIn(c.Dirs)
+	err := copyDirs(ctx, h)
 	if err == nil {
 		return nil
 	}
 	return errors.Join(err, h.uninterrupted(ctx, removeTree(c.Service.onStorage(incomingDir))))
 }
 
+// checkLocal fails if a directory is already mounted from the storage, because it would be copied onto itself.
 func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
 	dir, err := h.firstMounted(ctx, c.Dirs...)
 	if dir == "" {

@@ -30,7 +30,6 @@ type CheckRoom struct {
 	Dirs    []string
 }
 
-// Run implements [Action].
 func (c CheckRoom) Run(ctx context.Context, h Host) error {
 	return c.Service.locked(ctx, h, c.Service.checkMounted, removeTempCopies(c.Dirs), c.compare)
 }
@@ -47,44 +46,43 @@ func (c CheckRoom) compare(ctx context.Context, _ Host) error {
 		if err != nil {
 			return err
 		}
-		top, free, err := fileSystemOf(parent)
+		mountPoint, free, err := fileSystemOf(parent)
 		if err != nil {
 			return err
 		}
-		needed[top] += size
-		if needed[top] > free {
+		needed[mountPoint] += size
+		if needed[mountPoint] > free {
 			return fmt.Errorf("%s has %d MiB free, but needs %d MiB\n"+
-				"make room there, or use --remove with --keep-storage", top, free>>20, needed[top]>>20+1)
+				"make room there, or use --remove with --keep-storage", mountPoint, free>>20, needed[mountPoint]>>20+1)
 		}
 	}
 	return nil
 }
 
 // fileSystemOf returns where the file system of a directory is mounted, and the bytes that any user may still fill.
-func fileSystemOf(dir string) (top string, free uint64, err error) {
+func fileSystemOf(dir string) (mountPoint string, free uint64, err error) {
 	var space unix.Statfs_t
-	var own, above unix.Stat_t
-	top, err = filepath.EvalSymlinks(dir)
+	var own, parent unix.Stat_t
+	mountPoint, err = filepath.EvalSymlinks(dir)
 	if err != nil {
 		return "", 0, err
 	}
-	if err := errors.Join(unix.Statfs(top, &space), unix.Stat(top, &own)); err != nil {
-		return "", 0, &os.PathError{Op: "stat", Path: top, Err: err}
+	if err := errors.Join(unix.Statfs(mountPoint, &space), unix.Stat(mountPoint, &own)); err != nil {
+		return "", 0, &os.PathError{Op: "stat", Path: mountPoint, Err: err}
 	}
-	for top != "/" && unix.Stat(filepath.Dir(top), &above) == nil && above.Dev == own.Dev {
-		top = filepath.Dir(top)
+	for mountPoint != "/" && unix.Stat(filepath.Dir(mountPoint), &parent) == nil && parent.Dev == own.Dev {
+		mountPoint = filepath.Dir(mountPoint)
 	}
-	return top, space.Bavail * uint64(space.Frsize), nil
+	return mountPoint, space.Bavail * uint64(space.Frsize), nil
 }
 
-// CopyOut replaces directories of this machine with those on the storage of a paused service. Each old directory is
-// kept as DIRECTORY.before-NAME, and an earlier one of that name gets a number.
+// CopyOut replaces directories of this machine with those on the storage of a paused service. Each old directory is kept as
+// DIRECTORY.before-NAME, where NAME is the service's name. An older backup of that name gets a numbered suffix.
 type CopyOut struct {
 	Service Service
 	Dirs    []string
 }
 
-// Run implements [Action].
 func (c CopyOut) Run(ctx context.Context, h Host) error {
 	return c.Service.locked(ctx, h, c.Service.checkMounted, c.copyAndReplace)
 }
@@ -95,7 +93,8 @@ func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
 		copied := tempCopyOf(dir)
 		ops = append(ops, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncOp(copied))
 	}
-	ops = append(ops, c.Service.checkMounted) // or else the service has moved, and the copies may be incomplete
+	// Check again: if the service has moved to the other machine meanwhile, the copies may be incomplete.
+	ops = append(ops, c.Service.checkMounted)
 	for _, dir := range c.Dirs {
 		ops = append(ops, func(ctx context.Context, h Host) error { return h.uninterrupted(ctx, c.replace(dir)) })
 	}

@@ -25,7 +25,6 @@ type CreateSite struct {
 	Upstream Upstream
 }
 
-// Run implements [Action].
 func (c CreateSite) Run(ctx context.Context, h Host) error {
 	if err := os.MkdirAll(c.Storage.Mount, 0o755); err != nil {
 		return err
@@ -36,13 +35,13 @@ func (c CreateSite) Run(ctx context.Context, h Host) error {
 	return c.onMirror(ctx, h)
 }
 
-// onExport creates the site on NFS. It unmounts only after its own mount, because the owner may have another there.
+// onExport creates the site on NFS. If mounting fails, it does not unmount, because something else may be mounted there.
 func (c CreateSite) onExport(ctx context.Context, h Host) error {
 	if err := h.uninterrupted(ctx, c.Storage.mount); err != nil {
 		return err
 	}
 	err := h.inOrder(ctx, c.checkExport, c.populate)
-	_ = h.uninterrupted(ctx, c.Storage.unmount) // the cluster takes over a mount that is left
+	_ = h.uninterrupted(ctx, c.Storage.unmount) // if this fails, the cluster simply uses the existing mount
 	return err
 }
 
@@ -63,7 +62,7 @@ func (c CreateSite) onMirror(ctx context.Context, h Host) error {
 		cleanup = append(cleanup, s.DRBD.adm("down"), program("wipefs", "--quiet", "--all", s.Source))
 	}
 	for _, p := range cleanup {
-		_ = h.uninterrupted(ctx, p) // some have nothing to undo, and the next plan finds what is left
+		_ = h.uninterrupted(ctx, p) // may have nothing to undo; the next run detects any leftovers
 	}
 	return err
 }
@@ -202,11 +201,12 @@ func (c CreateSite) initializeMySQL(ctx context.Context, h Host, sql string) err
 	return h.inOrder(ctx, program("chown", databaseUser, f.Name()), program(initialize...))
 }
 
-// command returns a command line that runs the server or its installer on the new database. It runs as the server's
-// user, whom AppArmor may forbid the server to switch to, or as root if that user cannot read the option file.
+// command returns a command line that runs the database server or its installer on the new database. The command starts as the
+// database user, because AppArmor may forbid the server to switch users itself. It starts as root only if the database user
+// cannot read the option file.
 func (c CreateSite) command(ctx context.Context, h Host, program string, args ...string) []string {
 	asUser := []string{"setpriv", "--reuid=" + databaseUser, "--regid=" + databaseUser, "--init-groups"}
-	if isClosed, _ := h.succeeds(ctx, append(asUser, "test", "!", "-r", c.Config)...); isClosed {
+	if unreadable, _ := h.succeeds(ctx, append(asUser, "test", "!", "-r", c.Config)...); unreadable {
 		asUser = nil
 	}
 	return slices.Concat(asUser, []string{program, "--defaults-file=" + c.Config, "--datadir=" + c.newDatabase()}, args)

@@ -1,5 +1,4 @@
-// Package datastep has the steps of a template that format, copy, move or delete data. ../DESIGN.md has the rules that
-// they keep.
+// Package datastep has the steps of a template that format, copy, move or delete data.
 //
 // A step is a struct of plain values. A template plans it as an [Action], and [Do] carries it out on this machine.
 // The plan may be hours old by then, so each step checks again whatever it relies on. A step that has failed or was
@@ -23,7 +22,6 @@ type Action interface {
 	Run(ctx context.Context, h Host) error
 }
 
-// Host is the machine on which a step runs.
 type Host struct {
 	Cluster  Cluster
 	Programs Programs
@@ -50,7 +48,7 @@ type Cluster interface {
 
 	// StopFrom stops a member of a group and those after it, and waits for that.
 	StopFrom(ctx context.Context, member string) error
-	// ClearTargetRole ends a StopFrom. It ignores members that do not exist.
+	// ClearTargetRole undoes a StopFrom, so that the members may start again. It ignores members that do not exist.
 	ClearTargetRole(ctx context.Context, members []string) error
 
 	// Delete removes stopped resources in one commit.
@@ -89,19 +87,20 @@ func (h Host) inOrder(ctx context.Context, ops ...operation) error {
 // cleanupTimeout limits the work after an interrupt, in case the cluster or a file server does not answer.
 const cleanupTimeout = 5 * time.Minute
 
-// uninterrupted runs p for up to cleanupTimeout after ctx is canceled. It is for cleanups and for critical sections.
+// uninterrupted runs p with a context that outlives the cancellation of ctx by cleanupTimeout. It is for cleanups and critical
+// sections, which must finish even after Ctrl-C.
 func (h Host) uninterrupted(ctx context.Context, p operation) error {
-	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-time.After(cleanupTimeout):
 			cancel()
-		case <-lasting.Done():
+		case <-extended.Done():
 		}
 	})
 	defer stop()
-	return p(lasting, h)
+	return p(extended, h)
 }
 
 func (h Host) systemPath(names ...string) string {

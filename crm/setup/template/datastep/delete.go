@@ -14,14 +14,14 @@ import (
 type Delete struct {
 	Service   Service
 	Resources []string // a group before its members
-	// KeepMounted are the directories that [Settle] is to mount from the storage. There are none after a [CopyOut].
+	// KeepMounted are the directories that stay on the storage with --keep-storage; the later step [Settle] mounts them through
+	// /etc/fstab. The list is empty if the data was copied back to the local disk instead.
 	KeepMounted []string
 }
 
 // fstabFile has the lines that [Settle] adds to /etc/fstab. It exists only with --keep-storage.
 func (s Storage) fstabFile() string { return s.MarkFile + ".fstab" }
 
-// Run implements [Action].
 func (d Delete) Run(ctx context.Context, h Host) error {
 	return d.Service.locked(ctx, h, d.recordMounts, d.handBack)
 }
@@ -35,9 +35,9 @@ func (d Delete) recordMounts(ctx context.Context, h Host) error {
 		}
 		return nil
 	}
-	source, fsType, late := s.Source, "nfs", ",_netdev"
+	source, fsType, netdevOption := s.Source, "nfs", ",_netdev"
 	switch s.Kind {
-	case NFS: // as initialized
+	case NFS: // the values above apply
 	case Shared:
 		source, fsType = "UUID="+s.UUID, "ext4"
 	case Mirrored:
@@ -45,17 +45,18 @@ func (d Delete) recordMounts(ctx context.Context, h Host) error {
 		if err != nil {
 			return err
 		}
-		source, fsType, late = "UUID="+uuid, "ext4", ""
+		source, fsType, netdevOption = "UUID="+uuid, "ext4", ""
 	}
-	lines := fmt.Sprintf("%s %s %s %s%s,nofail 0 0\n", source, s.Mount, fsType, s.Options, late)
+	lines := fmt.Sprintf("%s %s %s %s%s,nofail 0 0\n", source, s.Mount, fsType, s.Options, netdevOption)
 	for _, dir := range d.KeepMounted {
 		const bind = "%s %s none bind%s,nofail,x-systemd.requires-mounts-for=%s 0 0\n"
-		lines += fmt.Sprintf(bind, d.Service.onStorage(filesDir, dir), dir, late, s.Mount)
+		lines += fmt.Sprintf(bind, d.Service.onStorage(filesDir, dir), dir, netdevOption, s.Mount)
 	}
 	return writeDurably(s.fstabFile(), lines)
 }
 
-// mirrorUUID returns the file system's UUID. It refuses an outdated disk, which works only while DRBD reads the peer's.
+// mirrorUUID returns the UUID of the file system on the DRBD device. It fails if the local disk is not up to date: once the
+// mirror is gone, the machine can no longer read the current data from its peer.
 func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
 	mirror := d.Service.Storage.DRBD
 	state, err := h.output(ctx, "drbdadm", "dstate", mirror.Resource)
@@ -65,7 +66,8 @@ func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
 	return h.output(ctx, "blkid", "--probe", "--output", "value", "--match-tag", "UUID", mirror.device())
 }
 
-// handBack deletes the resources. It first sets the mark Returned, the only evidence afterwards of who has the data.
+// handBack stops and deletes the resources. It first writes Returned to the local mark file: once the resources are gone, that
+// mark is the only record of which machine has the current data.
 func (d Delete) handBack(ctx context.Context, h Host) error {
 	if err := d.Service.Storage.mark(Returned)(ctx, h); err != nil {
 		return err
@@ -86,8 +88,8 @@ func (d Delete) checkUnmounted(ctx context.Context, h Host) error {
 	return fmt.Errorf("the storage of %s is still mounted; see crm explain %s", s.Name, s.Volume)
 }
 
-// rollBack restarts the resources, and resets the mark only if that shows that they still exist. A commit that reported
-// an error may have taken effect.
+// rollBack restarts the resources after a failure. It resets the mark only if the start request succeeds, which proves that the
+// resources still exist: a deletion that reported an error may nevertheless have taken effect.
 func (d Delete) rollBack(ctx context.Context, h Host) error {
 	if err := h.Cluster.RequestStart(ctx, d.Service.topLevelResources()); err != nil {
 		return err

@@ -12,8 +12,9 @@ import (
 
 // This file has the steps of crm template service --apply that format the new storage and copy the data to it.
 
-// Origin is the value of the node attribute [Service.Attribute] on the machine that supplied the data. It is committed
-// with the configuration and survives the resources, so it proves that the cluster may have used the storage.
+// Origin is the value of the node attribute [Service.Attribute] on the machine that supplied the data. The attribute is
+// committed together with the site's configuration, and stays when the resources are deleted. So if any node has this value, the
+// cluster may have written to the storage.
 const Origin = "origin"
 
 // Format prepares a storage for [Fill]. It formats a blank disk, or checks that an export is writable and unused.
@@ -22,7 +23,6 @@ type Format struct {
 	SizeKiB int64 // of the file system on a disk; it leaves room for DRBD's metadata
 }
 
-// Run implements [Action].
 func (f Format) Run(ctx context.Context, h Host) error {
 	s := f.Service.Storage
 	if s.Kind == NFS {
@@ -53,11 +53,10 @@ type Fill struct {
 	Service Service
 	Units   []string
 	Dirs    []string
-	// ShrinkToKiB is the size of a mirror whose other disk is the smaller one, and otherwise 0.
+	// ShrinkToKiB is the size to which the DRBD device must shrink because the peer's disk is smaller, or 0.
 	ShrinkToKiB int64
 }
 
-// Run implements [Action].
 func (f Fill) Run(ctx context.Context, h Host) error {
 	s := f.Service
 	fill := s.Storage.whileMounted(removeTree(s.onStorage(filesDir)), f.stopUnits, s.copyIn(f.Dirs))
@@ -91,7 +90,7 @@ func (f Fill) stopUnits(ctx context.Context, h Host) error {
 	return h.run(ctx, slices.Concat([]string{"systemctl", "stop"}, f.Units, strings.Fields(triggered))...)
 }
 
-// takeMirrorDown frees the disk after an earlier Fill.
+// takeMirrorDown takes down a DRBD device that an interrupted run has left up, so that the disk can be mounted directly.
 func (f Fill) takeMirrorDown(ctx context.Context, h Host) error {
 	mirror := f.Service.Storage.DRBD
 	if err := h.run(ctx, "modprobe", "drbd"); err != nil {
@@ -103,7 +102,7 @@ func (f Fill) takeMirrorDown(ctx context.Context, h Host) error {
 	return mirror.adm("down")(ctx, h)
 }
 
-// startMirror makes this disk the mirror's source. The cluster takes it over as a secondary.
+// startMirror brings up DRBD with this disk as the up-to-date copy. It leaves the device secondary, for the cluster to promote.
 func (f Fill) startMirror(ctx context.Context, h Host) error {
 	s := f.Service.Storage
 	ops := []operation{s.createMetadata, s.DRBD.adm("up"), s.DRBD.adm("primary", "--force")}

@@ -14,12 +14,11 @@ import (
 // This file creates the directories and files on the storage of a lamp-pair site. The web and database users could
 // plant symbolic links in their directories, so writes there are made as the directory's owner, never as root.
 
-// The names in a site's directory.
 const (
 	databaseDir = "mysql"
 	ownDir      = "www"
 	contentDir  = "wp-content"
-	// newSuffix is on a directory until it is complete.
+	// newSuffix is appended to the name of a directory or file while it is incomplete.
 	newSuffix = ".new"
 )
 
@@ -34,14 +33,12 @@ type Layout struct {
 	// One of these is set: Docroot for an application in Dir/www, or Package for the distribution's WordPress.
 	Docroot string
 	Package string
-	// FarmContent is the wp-content of a farm, for [Share]. A pair has none.
+	// FarmContent is the path of wp-content if the site is a farm (it has additional web servers), and otherwise "".
 	FarmContent string
 }
 
-// Server is a kind of database server.
 type Server string
 
-// The database servers.
 const (
 	MariaDB Server = "MariaDB"
 	MySQL   Server = "MySQL"
@@ -51,7 +48,6 @@ const databaseUser = "mysql"
 
 func (l Layout) path(names ...string) string { return filepath.Join(l.Dir, filepath.Join(names...)) }
 
-// Run implements [Action].
 func (l Layout) Run(ctx context.Context, h Host) error {
 	ops := []operation{
 		l.refuseLinks,
@@ -61,8 +57,8 @@ func (l Layout) Run(ctx context.Context, h Host) error {
 		ops = append(ops, l.addDatabaseKey)
 	}
 	if l.Package == "" {
-		ownTree := program("install", "-d", "-o", l.WebUser, "-g", l.WebUser, l.path(ownDir))
-		ops = append(ops, unlessExists(l.path(ownDir), ownTree), l.addPlaceholder)
+		createAppDir := program("install", "-d", "-o", l.WebUser, "-g", l.WebUser, l.path(ownDir))
+		ops = append(ops, unlessExists(l.path(ownDir), createAppDir), l.addPlaceholder)
 	} else {
 		ops = append(ops,
 			unlessExists(l.path(contentDir), l.copyContent),
@@ -126,7 +122,7 @@ func (l Layout) addDatabaseKey(ctx context.Context, h Host) error {
 
 // addPlaceholder gives an empty document root a page.
 func (l Layout) addPlaceholder(ctx context.Context, h Host) error {
-	if entries, err := os.ReadDir(l.Docroot + "/"); len(entries) > 0 { // the slash refuses a named pipe
+	if entries, err := os.ReadDir(l.Docroot + "/"); len(entries) > 0 { // with the slash, a named pipe fails instead of blocking
 		return nil
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -188,7 +184,7 @@ func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.
 // Share is the step that adds a farm's directory for ACME challenges, and its WordPress plugin, to the storage.
 type Share struct {
 	Dir     string // the mount point of the storage
-	Content string // wp-content, which an application other than WordPress lacks
+	Content string // the path of wp-content; the plugin is skipped if it does not exist
 }
 
 const farmPlugin = `<?php
@@ -197,7 +193,6 @@ const farmPlugin = `<?php
 (function () { $this->reconnect_retries = 0; })->call($GLOBALS['wpdb']);
 `
 
-// Run implements [Action].
 func (s Share) Run(ctx context.Context, h Host) error {
 	if err := os.MkdirAll(filepath.Join(s.Dir, "acme"), 0o755); err != nil {
 		return err
@@ -215,7 +210,6 @@ func (s Share) Run(ctx context.Context, h Host) error {
 		owner.writeOp(filepath.Join(plugins, "systole-farm.php"), farmPlugin, 0o644))
 }
 
-// account is a user and a group, by name or by number.
 type account struct{ user, group string }
 
 func ownerOf(path string) (account, error) {

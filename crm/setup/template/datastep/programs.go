@@ -27,7 +27,7 @@ type Command struct {
 	Stdin string
 	Env   []string // in addition to the caller's
 	Dir   string   // the default is /, which keeps no file system busy
-	// Lock stays held until the program exits, even if the caller is killed.
+	// Lock is a locked file that the program inherits, so the lock is held until it exits even if the caller is killed.
 	Lock *os.File
 	// DieWithParent sends the program SIGTERM if the caller is killed.
 	DieWithParent bool
@@ -75,13 +75,11 @@ func locate(program string) (string, error) {
 	return "", &exec.Error{Name: program, Err: exec.ErrNotFound}
 }
 
-// Has implements [Programs].
 func (SystemPrograms) Has(program string) bool {
 	_, err := locate(program)
 	return err == nil
 }
 
-// Run implements [Programs].
 func (SystemPrograms) Run(ctx context.Context, c Command) (string, error) {
 	path, err := locate(c.Args[0])
 	if err != nil {
@@ -103,7 +101,8 @@ func (SystemPrograms) Run(ctx context.Context, c Command) (string, error) {
 		return "", err
 	}
 	if c.DieWithParent {
-		defer killOnParentExit(cmd.Process.Pid)()
+		release := killOnParentExit(cmd.Process.Pid)
+		defer release()
 	}
 	err = cmd.Wait()
 	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
@@ -140,7 +139,6 @@ func (h Host) run(ctx context.Context, args ...string) error {
 	return err
 }
 
-// program returns an operation that runs a command line.
 func program(args ...string) operation {
 	return func(ctx context.Context, h Host) error { return h.run(ctx, args...) }
 }

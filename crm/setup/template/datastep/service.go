@@ -46,8 +46,8 @@ func (s Service) topLevelResources() []string {
 // lockPoll is how often a step tries the lock. A blocking flock could not be interrupted.
 const lockPoll = 50 * time.Millisecond
 
-// locked runs ops while holding the service's lock file. This waits for a cp that a killed command has left running, or
-// for a script of release 1.2, which takes the same lock.
+// locked runs ops while holding the service's lock file. Child processes inherit the lock, so a new step waits for a cp that a
+// killed command has left running. The scripts of release 1.2 take the same lock.
 func (s Service) locked(ctx context.Context, h Host, ops ...operation) error {
 	lock, err := os.OpenFile(h.systemPath("run", "systole-"+s.Attribute+".lock"), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
@@ -93,7 +93,6 @@ func (h Host) firstMounted(ctx context.Context, dirs ...string) (string, error) 
 // Fetch starts a service, and moves it to this machine. It leaves no constraint behind.
 type Fetch struct{ Service Service }
 
-// Run implements [Action].
 func (f Fetch) Run(ctx context.Context, h Host) error { return f.Service.locked(ctx, h, f.fetch) }
 
 func (f Fetch) fetch(ctx context.Context, h Host) error {
@@ -110,14 +109,13 @@ func (f Fetch) fetch(ctx context.Context, h Host) error {
 	return errors.Join(err, h.uninterrupted(ctx, clearMove))
 }
 
-// Pause stops all of a service except for its storage, which must be mounted on this machine. [Resume] ends that.
+// Pause stops all resources of a service except its storage, which must be mounted on this machine. [Resume] undoes it.
 type Pause struct {
 	Service Service
 	First   string   // the resource that mounts the first of Dirs
-	Dirs    []string // all that the cluster mounts for the service
+	Dirs    []string // all directories that the cluster mounts for the service
 }
 
-// Run implements [Action].
 func (p Pause) Run(ctx context.Context, h Host) error {
 	stop := func(ctx context.Context, h Host) error { return h.Cluster.StopFrom(ctx, p.First) }
 	return p.Service.locked(ctx, h, stop, p.Service.checkMounted, p.checkStopped)
@@ -135,7 +133,6 @@ type Resume struct {
 	Mounts []string // the resources that mounted its directories; some may be gone
 }
 
-// Run implements [Action].
 func (r Resume) Run(ctx context.Context, h Host) error {
 	return h.Cluster.ClearTargetRole(ctx, r.Mounts)
 }

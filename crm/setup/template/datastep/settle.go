@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Settle is the step after [Delete] that lets a machine run the service without the cluster. It writes the NFS exports
-// to /etc/exports.d and, with --keep-storage, the mounts to /etc/fstab.
+// Settle is the last storage step of --remove, after [Delete]. It lets this machine run the service without the cluster: it
+// writes the NFS exports to /etc/exports.d and, with --keep-storage, the mounts to /etc/fstab.
 type Settle struct {
 	Service Service
 	Units   []string
@@ -27,11 +27,11 @@ type Export struct {
 	FSID    string
 }
 
-// Run implements [Action].
 func (s Settle) Run(ctx context.Context, h Host) error {
 	return s.Service.locked(ctx, h, s.keepStorage, s.export)
 }
 
+// keepStorage makes the mounts permanent that [Delete] has recorded in fstabFile. Without that file, it does nothing.
 func (s Settle) keepStorage(ctx context.Context, h Host) error {
 	entries, err := linesOf(s.Service.Storage.fstabFile())
 	if entries == nil {
@@ -47,7 +47,7 @@ func (s Settle) keepStorage(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, ops...)
 }
 
-// leaveMirror turns half of a mirror into an ordinary disk.
+// leaveMirror turns this machine's half of a DRBD mirror into an ordinary disk, by wiping DRBD's signature, and mounts it.
 func (s Settle) leaveMirror(ctx context.Context, h Host) error {
 	disk := s.Service.Storage
 	if disk.Kind != Mirrored {
@@ -61,7 +61,7 @@ func (s Settle) leaveMirror(ctx context.Context, h Host) error {
 		program("mount", "-t", "ext4", "-o", disk.Options, disk.Source, disk.Mount))
 }
 
-// requireMounts keeps a unit from starting on the outdated originals beneath the mount points.
+// requireMounts makes a unit depend on the mounts, so that it cannot start on the outdated local files beneath them.
 func (s Settle) requireMounts(unit string) operation {
 	return func(ctx context.Context, h Host) error {
 		id, err := h.output(ctx, "systemctl", "show", "--value", "--property=Id", unit)

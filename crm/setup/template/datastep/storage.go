@@ -14,17 +14,14 @@ import (
 
 // This file has the operations on a site's storage that several steps use: checking, mounting and marking it.
 
-// Kind is a kind of storage.
 type Kind string
 
-// The kinds of storage.
 const (
 	Mirrored Kind = "mirrored" // a disk in each machine, and DRBD
 	Shared   Kind = "shared"   // one disk that both machines see
 	NFS      Kind = "nfs"
 )
 
-// Storage describes a site's storage on this machine.
 type Storage struct {
 	Kind     Kind
 	Source   string // this machine's disk, or SERVER:/EXPORT
@@ -37,7 +34,6 @@ type Storage struct {
 	BesideSBD bool
 }
 
-// DRBD names a mirror.
 type DRBD struct {
 	Resource string
 	Minor    int
@@ -45,7 +41,6 @@ type DRBD struct {
 
 func (d DRBD) device() string { return "/dev/drbd" + strconv.Itoa(d.Minor) }
 
-// adm returns an operation that runs drbdadm for this mirror.
 func (d DRBD) adm(args ...string) operation {
 	return program(append(append([]string{"drbdadm"}, args...), d.Resource)...)
 }
@@ -53,12 +48,11 @@ func (d DRBD) adm(args ...string) operation {
 // Mark records in [Storage.MarkFile] what a step has done with this machine's storage. Earlier releases read it too.
 type Mark string
 
-// The marks.
 const (
-	Formatted  Mark = "new"      // empty, or a disposable copy of files that are still in use elsewhere
+	Formatted  Mark = "new"      // the storage is empty, or has only a copy of files that are still in use elsewhere
 	HasData    Mark = "data"     // the site's data was created here
-	SecondHalf Mark = "mirror"   // it gets its data from the other side
-	Returned   Mark = "returned" // the data has been given back to this machine
+	SecondHalf Mark = "mirror"   // the disk is the empty half of a mirror, and gets its data from the peer
+	Returned   Mark = "returned" // --remove has handed the service and its data back to this machine
 )
 
 // Text is the content of the mark's file, for a [Storage.Source].
@@ -100,7 +94,7 @@ func (s Storage) checkBlank(ctx context.Context, h Host) error {
 			return errors.Join(err, fmt.Errorf(remedy, s.DRBD.Resource, s.Source))
 		}
 	}
-	const nothingFound = 2
+	const nothingFound = 2 // blkid's exit status for a device without any signature
 	found, err := h.output(ctx, "blkid", "--probe", "--no-part-details", s.Source)
 	if err == nil {
 		return fmt.Errorf("%s is not blank\n%s", s.Source, found)
@@ -143,7 +137,7 @@ func (s Storage) unmount(ctx context.Context, h Host) error {
 	return h.run(ctx, "umount", s.Mount)
 }
 
-// whileMounted mounts a storage that the cluster does not use, runs ops, and unmounts it. It undoes a leftover mount.
+// whileMounted mounts a storage that the cluster does not use, runs ops, and unmounts it. A leftover mount is removed first.
 func (s Storage) whileMounted(ops ...operation) operation {
 	return func(ctx context.Context, h Host) error {
 		if err := os.MkdirAll(s.Mount, 0o755); err != nil {
@@ -160,14 +154,12 @@ func (s Storage) whileMounted(ops ...operation) operation {
 // JoinMirror makes a blank disk the half of a mirror that gets its data from the other.
 type JoinMirror struct{ Storage Storage }
 
-// Run implements [Action].
 func (j JoinMirror) Run(ctx context.Context, h Host) error {
 	s := j.Storage
 	return h.inOrder(ctx, s.checkBlank, s.mark(SecondHalf), s.createMetadata)
 }
 
-// Seal records that the storage has the authoritative data. From then on, [Fill] refuses it.
+// Seal is the step that writes the mark [HasData]: the storage now has the authoritative data, so [Fill] refuses it.
 type Seal struct{ Storage Storage }
 
-// Run implements [Action].
 func (s Seal) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }

@@ -78,7 +78,8 @@ func refuseWriters(dirs []string) error {
 	return nil
 }
 
-// writesTo reports whether a /proc/PID/fd link is open for writing on file, and not on a deleted or a container's file.
+// writesTo reports whether the /proc/PID/fd link fd has file open for writing. It compares the inodes, because the link could
+// show the same path for another file, such as one in a container.
 func writesTo(fd, file string) bool {
 	const writable = 0o200 // the link's mode is that of the descriptor
 	link, err := os.Lstat(fd)

@@ -15,7 +15,7 @@ import (
 
 // Upstream is a WordPress from an archive that has been unpacked and configured, but has no database tables yet.
 type Upstream struct {
-	Staged  string // has the files in www, and the database's account in account.json
+	Staged  string // a directory with WordPress's files in www, and the database account in account.json
 	Webroot string // where WordPress is, relative to www
 	Host    string
 	Title   string
@@ -62,7 +62,6 @@ func (c CreateSite) installWordPress(ctx context.Context, h Host) error {
 		c.whileServing(socket, install))
 }
 
-// socketPoll is how often whileServing checks for the server's socket.
 const socketPoll = 100 * time.Millisecond
 
 // whileServing starts the database server, runs p, and returns when the server has shut down.
@@ -70,12 +69,12 @@ func (c CreateSite) whileServing(socket string, p operation) operation {
 	pidFile := filepath.Join(filepath.Dir(socket), "pid")
 	return func(ctx context.Context, h Host) error {
 		server := c.command(ctx, h, c.Database, "--skip-networking", "--socket="+socket, "--pid-file="+pidFile)
-		serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+		serverCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 		exited := make(chan struct{})
 		var failure error
 		go func() {
 			defer close(exited)
-			_, failure = h.Programs.Run(serving, Command{Args: server, DieWithParent: true})
+			_, failure = h.Programs.Run(serverCtx, Command{Args: server, DieWithParent: true})
 		}()
 		defer func() {
 			stop()

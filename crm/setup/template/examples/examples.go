@@ -1,4 +1,5 @@
-// Package examples adapts the configurations in conf/examples for crm template. They are only written, never applied.
+// Package examples adapts the configurations in conf/examples for crm template. The results are only written to files or
+// printed; crm template never applies them to a cluster.
 //
 // An example is a complete, tested configuration without placeholders. An [Example] lists the literals in it that are
 // specific to one site, such as 10.77.0.100, and rendering replaces them. The defaults reproduce it byte for byte.
@@ -29,11 +30,13 @@ type Example struct {
 type variable struct {
 	name    string
 	meaning string
-	// example is the literal and the default. {name} in it is another variable's value, {name.part} a part of that.
+	// example is the value that the example's files have, and also the default. It may refer to another variable as {name}, or
+	// to a derived text of that variable as {name.part}, such as {network.bits}.
 	example string
 	kind    kind
-	// patterns are the contexts in which the literal is replaced, such as "admin_user={}". {} is the whole value, and
-	// {bits} one of [value.parts]. The default is {} alone. Node lists need none: each field is replaced by itself.
+	// patterns are the contexts in which the value is replaced, such as "admin_user={}". {} stands for the whole value, and a
+	// name such as {bits} for one of [value.parts]. The default pattern is "{}". A list of nodes has no patterns, because each
+	// name and address in it is replaced individually.
 	patterns []string
 	// network names the variable whose subnet must contain the address, or the nodes' addresses.
 	network string
@@ -85,15 +88,15 @@ func (e *Example) resolve(answers form.Answers) (settings, error) {
 
 // Render returns the adapted files. Unanswered variables get their defaults, and all invalid values are reported.
 func (e *Example) Render(answers form.Answers) (site template.Output, err error) {
-	mine, err := e.resolve(answers)
+	chosen, err := e.resolve(answers)
 	if err != nil {
 		return site, err
 	}
-	if site.Files, err = e.adapt(mine); err != nil {
+	if site.Files, err = e.adapt(chosen); err != nil {
 		return site, exit.With(exit.Software, err) // a bug in All
 	}
 	for _, v := range e.variables {
-		for _, fields := range mine[v.name].nodes {
+		for _, fields := range chosen[v.name].nodes {
 			site.Nodes = append(site.Nodes, fields[0])
 		}
 	}
@@ -113,7 +116,6 @@ func (e *Example) adapt(site settings) ([]template.File, error) {
 	return files, err
 }
 
-// read returns the example's original files.
 func (e *Example) read() (files []template.File, err error) {
 	add := func(p string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -17,7 +17,6 @@ import (
 
 type kind = form.Kind[value]
 
-// value is a parsed variable.
 type value struct {
 	text string // in canonical form
 	// parts are derived texts that patterns can refer to, such as the bits of a network.
@@ -95,7 +94,10 @@ func parseNetwork(s string) (value, error) {
 
 // nodes parses a list of length machines, or of any length for 0. shape is NODE, NODE/ADDRESS or NODE/ADDRESS/BMC.
 func nodes(length int, shape string, address kind) kind {
-	plural := strings.TrimSuffix("nodes, each "+shape, ", each NODE")
+	plural := "nodes"
+	if shape != "NODE" {
+		plural += ", each " + shape
+	}
 	node := kindOf(shape, func(s string) (value, error) { return parseNode(s, shape, address) })
 	list := form.ListOf(length, plural, node)
 	return kindOf(list.What, func(s string) (value, error) {
@@ -132,7 +134,8 @@ func parseNode(s, shape string, address kind) (value, error) {
 	return v, nil
 }
 
-// inNetwork makes k refuse addresses outside the subnet in the variable name, unless that subnet is invalid itself.
+// inNetwork returns a kind like k that also refuses addresses outside a subnet. network is the value of the variable called
+// name. If that value is invalid, nothing is refused here, because it is reported by itself.
 func inNetwork(k kind, name string, network *value) kind {
 	return kindOf(k.What, func(s string) (value, error) {
 		v, err := k.Parse(s)

@@ -9,6 +9,8 @@ import (
 	"systole/crm/setup/template"
 )
 
+// This file replaces an example's site-specific texts, such as node names and addresses, with the user's values.
+
 // literal is a text in the example, and its replacement.
 type literal struct {
 	text  string
@@ -37,26 +39,25 @@ func (l *nodeMapping) targetRange(node int) (from, to int) {
 	return max(0, node+more), max(0, node+more+1)
 }
 
-// literals returns all replacements, the longest text first.
 func (e *Example) literals(example, site settings) []literal {
 	var all []literal
 	for _, v := range e.variables {
-		was, is := example[v.name], site[v.name]
-		if was.nodes != nil {
-			l := &nodeMapping{was.nodes, is.nodes}
-			for i, n := range was.nodes {
+		original, chosen := example[v.name], site[v.name]
+		if original.nodes != nil {
+			l := &nodeMapping{original.nodes, chosen.nodes}
+			for i, n := range original.nodes {
 				for j, text := range n {
 					all = append(all, literal{text: text, list: l, node: i, field: j})
 				}
 			}
 			continue
 		}
-		forms := v.patterns
-		if forms == nil {
-			forms = []string{"{}"}
+		patterns := v.patterns
+		if patterns == nil {
+			patterns = []string{"{}"}
 		}
-		for _, f := range forms {
-			all = append(all, literal{text: was.substitute(f), value: is.substitute(f)})
+		for _, f := range patterns {
+			all = append(all, literal{text: original.substitute(f), value: chosen.substitute(f)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b literal) int { return cmp.Compare(len(b.text), len(a.text)) })
@@ -72,7 +73,6 @@ func (v value) substitute(pattern string) string {
 	return pattern
 }
 
-// token is a literal found in a line.
 type token struct {
 	literal
 	start, end int
@@ -115,7 +115,8 @@ func render(f template.File, literals []literal) (string, error) {
 		case len(nodes) == 0 || isProse(f, line):
 			b.WriteString(replace(line, tokens, nearest))
 		case len(nodes) == 1:
-			for i, to := nodes[0].list.targetRange(nodes[0].node); i < to; i++ {
+			from, to := nodes[0].list.targetRange(nodes[0].node)
+			for i := from; i < to; i++ { // one copy of the line for each of the user's nodes
 				b.WriteString(replace(line, tokens, func(t token) int {
 					if t.list.resized() {
 						return i
@@ -156,7 +157,8 @@ func replace(line string, tokens []token, node func(token) int) string {
 	at := 0
 	for _, t := range tokens {
 		b.WriteString(line[at:t.start])
-		if at = t.end; t.list == nil {
+		at = t.end
+		if t.list == nil {
 			b.WriteString(t.value)
 		} else {
 			b.WriteString(t.list.site[node(t)][t.field])

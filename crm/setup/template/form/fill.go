@@ -26,8 +26,9 @@ func Fill(variables []Variable, answers Answers) (saved string, err error) {
 			text = v.defaultText()
 		}
 		err := f.set(v, text)
-		mayBuildOnWrong := !given && v.Derive != nil && errs != nil
-		if err != nil && !mayBuildOnWrong {
+		// A default that is derived from an invalid value would only cause a second, misleading error.
+		isFollowOnError := !given && v.Derive != nil && errs != nil
+		if err != nil && !isFollowOnError {
 			errs = append(errs, err)
 		}
 		if !v.Implicit || f.texts[v.Name] != v.defaultText() {
@@ -49,7 +50,6 @@ type Sources struct {
 	Prompt  Prompter // nil in a non-interactive run
 }
 
-// Choice is the value of a variable, and where it came from.
 type Choice struct {
 	Name, Value, Origin string
 }
@@ -93,7 +93,7 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		}
 		answers[v.Name] = choice.Value
 		if choice.Origin != FromUser && f.set(v, choice.Value) != nil {
-			_, err := Fill(variables, answers) // which reports all wrong values
+			_, err := Fill(variables, answers) // Fill reports all invalid values, not only this one
 			return nil, err
 		}
 		if !v.Internal {
@@ -134,14 +134,19 @@ func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, know
 
 // ask prompts until the reply is valid, and sets the variable to it.
 func (f state) ask(v Variable, def string, prompt Prompter) (string, error) {
-	for wrong := error(nil); ; {
+	var wrong error // the error in the previous reply
+	for {
 		text, err := prompt(v, def, wrong)
 		if err != nil {
 			return "", err
 		}
-		if text = cmp.Or(text, def); text == "" {
+		text = cmp.Or(text, def)
+		if text == "" {
 			wrong = fmt.Errorf("%s has no default", v.Name)
-		} else if wrong = f.set(v, text); wrong == nil {
+			continue
+		}
+		wrong = f.set(v, text)
+		if wrong == nil {
 			return text, nil
 		}
 	}

@@ -34,7 +34,7 @@ type Variable struct {
 
 	// When limits the variable to some sites. It is zero if the variable always applies.
 	When Condition
-	// Infer takes the value from the answer to another variable, which may come later. It may return "".
+	// Infer derives the value from another answer, even a later one: check=pgsql implies port=5432. It may return "".
 	Infer func(Answers) string
 	// Find detects the value in the cluster. It returns "" rather than a guess, and only then may the user be prompted.
 	Find    func() string
@@ -52,9 +52,9 @@ type Variable struct {
 
 	// Internal is true if the variable is saved with the answers, but users cannot set it.
 	Internal bool
-	// Leading is true if the inspection needs the value, like the names of units. Such variables come first.
+	// Leading is true if the value is needed to inspect the machines, as the names of units are. Such variables come first.
 	Leading bool
-	// Provisional is true if the saved value is ignored until the site is loaded.
+	// Provisional is true if the saved value is ignored until the site's configuration is in the CIB.
 	Provisional bool
 	// Implicit is true if the variable is not saved while it has its default. Package template sets this.
 	Implicit bool
@@ -69,7 +69,6 @@ type Condition struct {
 // PromptMode says what happens to a variable that is neither given nor detected.
 type PromptMode int
 
-// The prompt modes.
 const (
 	Offered  PromptMode = iota // prompt, and offer the default
 	Never                      // use the default without a prompt
@@ -100,7 +99,6 @@ func (v Variable) defaultText() string {
 	return v.Default
 }
 
-// Names returns the names of the variables that fit.
 func Names(variables []Variable, fits func(Variable) bool) (names []string) {
 	for _, v := range variables {
 		if fits(v) {
@@ -110,7 +108,6 @@ func Names(variables []Variable, fits func(Variable) bool) (names []string) {
 	return names
 }
 
-// Settable returns the variables that the user can set.
 func Settable(variables []Variable) []Variable {
 	return slices.DeleteFunc(slices.Clone(variables), func(v Variable) bool { return v.Internal })
 }

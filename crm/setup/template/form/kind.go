@@ -56,7 +56,6 @@ func Exclusive[T any](k Kind[T]) Kind[T] {
 	return k
 }
 
-// Text is a kind of string that parse checks.
 func Text[T ~string](what string, parse func(string) (T, error)) Kind[T] {
 	return Kind[T]{What: what, Parse: parse, Format: func(value T) string { return string(value) }}
 }
@@ -73,7 +72,6 @@ func Matching[T ~string](what, pattern, example string) Kind[T] {
 	})
 }
 
-// OneOf is a choice among constants.
 func OneOf[T ~string](choices ...T) Kind[T] {
 	words := make([]string, len(choices))
 	for i, c := range choices {
@@ -159,10 +157,8 @@ func ListOf[T any](length int, plural string, item Kind[T]) Kind[[]T] {
 // Both holds one value for each machine of a pair.
 type Both[T any] struct{ First, Second T }
 
-// List returns the two in their order.
 func (b Both[T]) List() []T { return []T{b.First, b.Second} }
 
-// Two is a list of two items.
 func Two[T any](plural string, item Kind[T]) Kind[Both[T]] {
 	list := ListOf(2, plural, item)
 	return Kind[Both[T]]{

@@ -14,7 +14,6 @@ import (
 
 // This file has the kinds of values that several templates use.
 
-// The addresses of hosts.
 var (
 	Address = address("an IP address", netip.Addr.IsValid)
 	IPv4    = address("an IPv4 address", netip.Addr.Is4)
@@ -44,7 +43,6 @@ var (
 	MountOptions = Matching[string]("a list of mount options", `^[a-z][a-z0-9_=.,]*$`, "vers=4.2,hard")
 )
 
-// YesOrNo is a switch.
 var YesOrNo = Kind[bool]{
 	What: "yes or no",
 	Parse: func(s string) (bool, error) {

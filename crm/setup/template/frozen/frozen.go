@@ -23,7 +23,6 @@ var texts embed.FS
 // Release names a directory of texts. Each has only the texts that differ from the next release's.
 type Release string
 
-// The releases.
 const (
 	release10 Release = "1.0"
 	Release11 Release = "1.1"
@@ -31,7 +30,8 @@ const (
 	Release12 Release = "1.2"
 )
 
-// Of infers from saved answers which release wrote them. That is certain only for lamp-pair; the default is 1.2.
+// Of infers from a site's saved answers (NAME=VALUE lines) which release wrote them. Only lamp-pair saves a version ("edition"),
+// and a vip site without a check is from 1.0. Everything else is assumed to be from 1.2.
 func Of(template catalog.Template, answers string) Release {
 	saved := read(answers)
 	switch {
@@ -77,20 +77,19 @@ func Saves(template catalog.Template, variable string) bool {
 func ReadsCheck(template catalog.Template, answers string) bool {
 	words := []string{"", "tcp", "auto", "none", "alive"}
 	if template == catalog.LVSTemplate {
-		words = words[:2]
+		words = []string{"", "tcp"}
 	}
 	check := read(answers)["check"]
 	isPage, _ := regexp.MatchString(`^/[A-Za-z0-9._~/+-]*$`, check) // the pattern is valid
 	return isPage || slices.Contains(words, check)
 }
 
-// Site is a configuration with its files. Where it accepts a risk, it has TODAY in place of a date.
+// Site is a rendered configuration with its files. In accept-unfenced-data=, it has the placeholder TODAY instead of a date.
 type Site struct {
 	Configuration string
 	Files         []File
 }
 
-// File is a text and its absolute path.
 type File struct{ Path, Text string }
 
 // Render returns the site for complete, valid answers. known is false if they use a later variable or kind of check.

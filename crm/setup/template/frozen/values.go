@@ -78,6 +78,7 @@ func members(list string) (all []member) {
 
 type place struct{ Node, Address, NIC string }
 
+// places returns the entries of machines= (each NODE/ADDRESS/NIC) for a comma-separated list of nodes.
 func (v values) places(nodes string) (all []place) {
 	for _, item := range items(v["machines"]) {
 		if fields := strings.Split(item, "/"); slices.Contains(items(nodes), fields[0]) {
@@ -109,6 +110,7 @@ func yesIf(holds bool) string {
 	return ""
 }
 
+// derive adds the values that the texts of a template need. The keys NAME_1 and NAME_2 have the two items of a list.
 func (v values) derive(template catalog.Template) {
 	v["template"], v["today"], v["noun"] = string(template), "TODAY", "site"
 	v["group"] = cmp.Or(v["name"], "site")
@@ -139,6 +141,7 @@ func (v values) derive(template catalog.Template) {
 	}
 }
 
+// checkOf resolves check=auto: a well-known web server gets "alive", and any other unit "none".
 func checkOf(check, unit string) string {
 	switch {
 	case check != "auto":
@@ -172,6 +175,7 @@ func (v values) deriveService() {
 	v["noun"] = "service"
 	v["mount"] = "/srv/systole/" + v["name"]
 	v["exports_any"] = yesIf(v["exports"] != "none")
+	// A directory inside another one needs no mount of its own.
 	var outermost []string
 	for _, dir := range items(union(v["dirs"], v["exports"])) {
 		if !slices.ContainsFunc(outermost, func(outer string) bool { return strings.HasPrefix(dir, outer+"/") }) {
@@ -235,6 +239,8 @@ func (v values) deriveFarm() {
 		v["vip_nic"] = "auto"
 	}
 
+	// The IPVS sync ID and the address at which the farm reaches the active machine ("share") are derived from a hash of the
+	// virtual IP, so that two farms in one network differ.
 	sum := sha256.Sum256([]byte(v["address"]))
 	v["sync_id"] = fmt.Sprint(2 + sum[0]%250)
 	share := netip.AddrFrom4([4]byte{169, 254, 32 + sum[1]%128, 1 + sum[2]%254})

@@ -10,8 +10,8 @@ import (
 	"systole/crm/setup/template"
 )
 
-// This file plans the conversion of a running site by --update app=… or archive=…: from the distribution's WordPress
-// package to files of its own on the storage, or to another archive. Package apply carries it out.
+// This file plans the conversion of a running site by --update app=… or archive=…. It replaces the distribution's WordPress
+// package with WordPress files on the site's storage, or replaces those files from another archive. Package apply carries it out.
 
 // Conversion says where a site's new WordPress files come from. Exactly one field is set.
 type Conversion struct {
@@ -19,7 +19,6 @@ type Conversion struct {
 	Package string // the directory of the distribution's WordPress
 }
 
-// String describes the conversion as a step.
 func (c Conversion) String() string {
 	const rest = " into " + ownDir + ", and serve the site from there with its articles, uploads, plugins and settings"
 	switch {
@@ -47,7 +46,8 @@ func (u Change) LeavesPackage() bool { return !u.from.HasOwnFiles() && u.to.HasO
 
 func (u Change) getsArchive() bool { return u.to.Archive != "" && u.to.Archive != u.from.Archive }
 
-// isConverted reports whether the CIB has the converted site. The saved answers lag behind in an unfinished update.
+// isConverted reports whether the conversion has reached the CIB, where the resource app replaces the resource wordpress. The
+// saved answers cannot show this, because an update saves them only at its end.
 func isConverted(c template.Cluster) bool {
 	return c.Has(catalog.Lamp.ID(catalog.App)) && !c.Has(catalog.Lamp.ID(catalog.WordPress))
 }
@@ -66,7 +66,8 @@ func checkDirection(c template.Cluster, from, to App) error {
 	return nil
 }
 
-// CheckRoot refuses a conversion after which the owner's edits would keep the web server on the package's files.
+// CheckRoot refuses a conversion if the revised web server configuration has no document root on the storage. That happens if
+// the administrator has edited that line, so that the merge could not change it.
 func (u Change) CheckRoot(revisions []template.Revision) error {
 	if !u.LeavesPackage() {
 		return nil

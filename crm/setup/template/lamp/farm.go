@@ -16,8 +16,9 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file derives the values of a farm: the pair plus web, PHP or director machines behind LVS. The active machine
-// shares its files (NFS) and database with them. texts/farm.tmpl calls most of the exported methods.
+// This file derives the values of a farm: the two machines with the storage (the pair), plus web, PHP or LVS director machines.
+// The active machine of the pair serves its files (by NFS) and its database to the others, at the "share address". The text
+// template texts/farm.tmpl calls most of the exported methods.
 
 // NodeSet has the machines of a role, sorted. A machine can have several roles.
 type NodeSet []string
@@ -31,7 +32,7 @@ func union(sets ...NodeSet) (all NodeSet) {
 
 func (s NodeSet) String() string { return strings.Join(s, ",") }
 
-// Instances returns clone-max for the set. It is at least 2, because 1 would declare that a second instance does harm.
+// Instances returns clone-max for the set. It is at least 2, because 1 would mean that the resource must never run twice.
 func (s NodeSet) Instances() int { return max(2, len(s)) }
 
 var (
@@ -76,12 +77,12 @@ func addressesOf(nodes NodeSet, all []NodeAddress) []NodeAddress {
 	return slices.DeleteFunc(slices.Clone(all), func(p NodeAddress) bool { return !slices.Contains(nodes, p.Node) })
 }
 
-// Places returns the known addresses of some nodes.
+// Places returns the entries of machines= (own address and NIC) for the given nodes.
 func (v *Values) Places(nodes NodeSet) []NodeAddress { return addressesOf(nodes, v.Machines) }
 
 // findAddresses detects the variable machines. It keeps a saved address unless the machine reports that it is gone.
 func (v *Values) findAddresses(c template.Cluster) string {
-	known, _ := nodeAddressList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // a pair has saved none
+	known, _ := nodeAddressList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // empty if not a farm
 	virtual := slices.Collect(maps.Values(c.VirtualIPs))
 	isVirtual := func(n inspect.Net) bool { return slices.Contains(virtual, n.Address.Addr()) }
 	var found []NodeAddress
@@ -113,7 +114,6 @@ func (v *Values) farmNodes() NodeSet {
 	return union(v.PairNodes(), v.Webs, v.PHP, v.Directors)
 }
 
-// extraNodes are the machines of a farm besides the pair.
 func (v *Values) extraNodes() []string { return template.Without(v.farmNodes(), v.PairNodes()) }
 
 // WebNodes returns the machines that run the web server: webs=, or else the pair.

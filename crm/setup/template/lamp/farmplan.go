@@ -10,9 +10,11 @@ import (
 	"systole/crm/setup/template"
 )
 
-// This file plans --apply for the machines of a farm. An extra machine gets copies of the pair's configuration files.
+// This file plans --apply for a farm: the two machines with the storage (the pair), plus extra machines that run the web server,
+// PHP or the LVS director. An extra machine gets copies of the pair's configuration files.
 
-// role is a node attribute that lets the cluster run one part of a farm on a machine. It is set after the preparation.
+// role is a node attribute that lets the cluster run one part of a farm on a machine. It is set once the machine is
+// prepared. shareRole is for the pair, whose active machine serves the files and the database to the others.
 type role struct {
 	attribute catalog.Attribute
 	purpose   string
@@ -70,7 +72,6 @@ func (v *Values) addFarm(d *template.Design) {
 	}
 }
 
-// roleNeeds returns what one machine needs for its roles in the farm.
 func (v *Values) roleNeeds(node string) template.Needs {
 	n := template.Needs{AppArmor: v.appArmorRules()}
 	if v.hasRole(node, shareRole) && v.Storage.IsMirrored() {
@@ -85,7 +86,8 @@ func (v *Values) roleNeeds(node string) template.Needs {
 		n.Packages = append(n.Packages, stacks[v.Web].server)
 		n.Stopped = webUnits
 	}
-	if v.hasRole(node, phpRole) || v.hasRole(node, webRole) && v.Web == Apache {
+	runsModPHP := v.hasRole(node, webRole) && v.Web == Apache
+	if v.hasRole(node, phpRole) || runsModPHP {
 		n.Packages = append(n.Packages, stacks[v.Web].interpreter, mysqlDriver)
 	}
 	if v.hasRole(node, webRole) || v.hasRole(node, phpRole) {
@@ -157,6 +159,7 @@ func (p planner) prepareExtraMachine(m inspect.Machine, lacking []role) {
 	if source.Answers != p.Answers.Text && m.Node == p.Cluster.Here {
 		p.Refuse("%s gets its files from the pair; run this command on %s first", m.Node, p.Nodes.First)
 	}
+	// If no machine is prepared yet, plan to copy from the first machine of the pair.
 	if source.Answers == "" {
 		source = p.Cluster.Machine(p.Nodes.First)
 	}

@@ -13,7 +13,8 @@ import (
 
 // This file plans the part of --update that turns a pair into a farm, changes the roles, or turns it back into a pair.
 
-// refreshFarm detects machines= again, and drops share-address= if the farm ends, unless the owner has given them.
+// refreshFarm adjusts the saved answers for an update. It detects machines= again, and drops share-address= if the site stops
+// being a farm. A value given on the command line (in changes) is kept.
 func refreshFarm(c template.Cluster, answers, changes form.Answers) {
 	var next Values
 	_, _ = form.Fill(next.Variables(c), answers) // a wrong value is reported when the site is rendered
@@ -36,9 +37,9 @@ func (u Change) planFarm(p planner, w *template.Work) {
 	if u.to.IsFarm() {
 		u.checkGrowth(p)
 	}
-	waits := u.to.Fencing.AfterCrash == template.Wait && !u.cluster.Options.Fencing() && !u.cluster.TakesOverEverything()
+	needsConfirmation := u.to.Fencing.AfterCrash == template.Wait && !u.cluster.Options.Fencing() && !u.cluster.TakesOverEverything()
 	withdrawals := u.withdrawals()
-	w.Before = slices.Concat(u.To.CrashSettings(u.cluster, waits), w.Before, u.copyToFarm(), withdrawals.Before)
+	w.Before = slices.Concat(u.To.CrashSettings(u.cluster, needsConfirmation), w.Before, u.copyToFarm(), withdrawals.Before)
 	w.Undo = slices.Concat(withdrawals.Undo, w.Undo)
 	if list := strings.Join(u.obsoleteResources(), " "); list != "" {
 		what := "stop " + list + "; the site may be down until the new configuration is loaded"
@@ -96,8 +97,9 @@ func (u Change) copyToFarm() (steps []template.Step) {
 	return steps
 }
 
-// withdrawals removes the role attributes that machines lose. That drains and stops their servers while they can still
-// reach the NFS export. The active machine comes last.
+// withdrawals returns the steps that delete the role attributes (web, PHP, share) which machines lose in this update. Deleting
+// one makes the cluster drain and stop that server while the NFS export is still reachable. The active machine, which serves the
+// export, comes last.
 func (u Change) withdrawals() (w template.Work) {
 	others := template.Without(slices.Sorted(maps.Keys(u.cluster.Attributes)), []string{u.cluster.Here})
 	for _, node := range append(others, u.cluster.Here) {
@@ -115,7 +117,8 @@ func (u Change) withdrawals() (w template.Work) {
 	return w
 }
 
-// obsoleteResources returns what must stop before the commit if the directors move to or from their own machines.
+// obsoleteResources returns the resources that must stop before the new configuration is committed. There are some only if the
+// LVS director moves from the active machine to dedicated machines (directors=), or back.
 func (u Change) obsoleteResources() (ids []string) {
 	wereSeparate, areSeparate := u.from.Directors != nil, u.to.Directors != nil
 	committed := u.cluster.Has("directors") == areSeparate // the CIB has the new layout

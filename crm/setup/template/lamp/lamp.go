@@ -1,5 +1,5 @@
-// Package lamp is the template of WordPress or another PHP site, with its database and uploads on the pair's storage.
-// The pair can grow into a farm behind LVS; ../DESIGN.md has the reasons for its parts.
+// Package lamp is the template lamp-pair: WordPress or another PHP site on two machines, with its database and uploads on
+// mirrored or NFS storage. The pair can grow into a farm, which adds web and PHP machines behind LVS.
 //
 // The commands of crm site know such a site through [Setup].
 package lamp
@@ -25,7 +25,6 @@ var files embed.FS
 
 var texts = template.NewTexts(files)
 
-// Template is crm template lamp-pair.
 var Template = &template.Template{
 	Name: catalog.LampTemplate,
 	Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, " +
@@ -51,18 +50,17 @@ const (
 	ownDir          = catalog.LampDir + "/www"
 )
 
-// SubstituteMarker is a file that exists on the farm machines which mount the site over NFS, but not on the active one.
+// SubstituteMarker is a file that exists on the farm machines which mount the site over NFS as a substitute for the real
+// storage. It distinguishes them from the active machine, since both have the site's directories.
 var SubstituteMarker = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
-// Workload implements [template.Values].
 func (v *Values) Workload() template.Workload { return template.StatefulWorkload }
 
-// IsActive implements [template.Updater].
 func (v *Values) IsActive(m inspect.Machine) bool {
 	return template.HasFile(m, catalog.LampDatabaseDir) && !template.HasFile(m, SubstituteMarker)
 }
 
-// HasOwnFiles reports whether the whole application is on the storage.
+// HasOwnFiles reports whether the application's code is on the site's storage, rather than in the distribution's package.
 func (v *Values) HasOwnFiles() bool { return v.App != Packaged }
 
 // IsMySQL reports whether the database server is MySQL rather than MariaDB.
@@ -77,7 +75,6 @@ func (v *Values) Volume() template.Volume {
 	return volume
 }
 
-// Docroot returns the web server's document root.
 func (v *Values) Docroot() string {
 	if v.HasOwnFiles() {
 		return path.Join(ownDir, v.Webroot)
@@ -93,7 +90,6 @@ func (v *Values) Content() string {
 	return catalog.LampDir + "/wp-content"
 }
 
-// Challenges returns [ChallengeDir] to the text templates.
 func (v *Values) Challenges() string { return ChallengeDir }
 
 // archiveFile returns the archive's path, or "" if the archive is a URL.
@@ -109,7 +105,8 @@ func URLIn(c template.Cluster) string {
 	return cmp.Or(c.URLs[catalog.Lamp.ID(catalog.WordPress)], c.URLs[catalog.Lamp.ID(catalog.App)])
 }
 
-// Displaced returns [template.Cluster.Displaced]: the web and database units that a loaded site has replaced.
+// Displaced returns the distribution's web and database units, mapped to this template, if the cluster has a lamp-pair site. The
+// site runs those servers through resource agents, so no other site may use the units.
 func Displaced(c template.Cluster) map[string]catalog.Template {
 	answers := c.ForSite(catalog.Lamp).LastPrepared().Answers
 	if answers == "" || URLIn(c) == "" {
@@ -126,7 +123,6 @@ func Displaced(c template.Cluster) map[string]catalog.Template {
 	return displaced
 }
 
-// Questions implements [template.Values].
 func (v *Values) Questions(template.Cluster) inspect.Questions {
 	q := inspect.Questions{Users: slices.Clone(webUsers)}
 	q.Files = []string{catalog.LampDatabaseDir, SubstituteMarker, debianWordPress + versionFile, v.archiveFile()}
@@ -153,7 +149,6 @@ func (v *Values) configuration(s startOrder) string {
 	}{v, s == startParallel})
 }
 
-// Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	if v.Edition == firstEdition && v.HasOwnFiles() {
 		return template.Design{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to convert it, run %s",
@@ -204,5 +199,4 @@ func (v *Values) secrets() (all []string) {
 	return all
 }
 
-// Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string { return nil }

@@ -87,10 +87,8 @@ func (v *Values) siteFiles() []siteFile {
 	return all
 }
 
-// WebFiles are the patterns of the web server's configuration.
 func (v *Values) WebFiles() []string { return stacks[v.Web].webFiles }
 
-// PHPFiles are the patterns of php-fpm's configuration.
 func (v *Values) PHPFiles() []string { return slices.Concat(stacks[v.Web].phpFiles, v.PHPSettings) }
 
 // SameFiles are the patterns of all that must be alike on both machines.

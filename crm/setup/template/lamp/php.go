@@ -12,7 +12,6 @@ import (
 
 // This file checks and detects the PHP configuration of a new site's machines.
 
-// databaseSocket is the socket that texts/my.cnf configures.
 const databaseSocket = "/run/mysqld/mysqld.sock"
 
 // checkPHP refuses a machine on which pages or scheduled tasks would not find the database.

@@ -28,16 +28,17 @@ func (v *Values) Plan(common *template.Planner) {
 	p.prepareFarm()
 }
 
-// creator chooses the machine that creates the data. Both machines compute the same result, so two runs at once do not
-// both create it. In order of priority: the one that has data, the one with the smaller disk (DRBD refuses a smaller
-// second side), the second if the first is already the empty half or only the second has the archive, and the first.
+// creator chooses the machine that creates the data. Both machines compute the same result, so two concurrent runs do not both
+// create it. A machine that already has the data is always chosen. Otherwise it is the one with the smaller disk, because DRBD
+// refuses to copy to a smaller disk. With equal disks it is the first machine, unless that is already set up as the empty half
+// of the mirror, or only the second has the WordPress archive.
 func (p planner) creator() string {
 	a, b := p.Side(p.Nodes.First), p.Side(p.Nodes.Second)
 	file := p.v.archiveFile()
 	onlySecondHasFile := template.HasFile(b.Machine, file) && !template.HasFile(a.Machine, file)
-	onlySecondCan := a.Mark == datastep.SecondHalf || onlySecondHasFile
-	secondFits := b.Disk.Size < a.Disk.Size || b.Disk.Size == a.Disk.Size && onlySecondCan
-	if a.Mark != datastep.HasData && (b.Mark == datastep.HasData || secondFits) {
+	firstCannot := a.Mark == datastep.SecondHalf || onlySecondHasFile
+	preferSecond := b.Disk.Size < a.Disk.Size || b.Disk.Size == a.Disk.Size && firstCannot
+	if a.Mark != datastep.HasData && (b.Mark == datastep.HasData || preferSecond) {
 		return b.Node
 	}
 	return a.Node
@@ -46,7 +47,8 @@ func (p planner) creator() string {
 func (p planner) prepareStorage(s template.Side) {
 	const create = "create the database and the site's directories"
 	name := s.Storage.Source
-	switch creates := s.Node == p.Creator && s.Mark != datastep.HasData; {
+	creates := s.Node == p.Creator && s.Mark != datastep.HasData
+	switch {
 	case !creates:
 		p.PlanSecondSide(s)
 	case p.Storage.IsNFS():

@@ -5,7 +5,6 @@ package lamp
 // installerPattern matches WordPress's setup scripts, with which any visitor could take over an unconfigured site.
 const installerPattern = `(?i)/wp-admin/(install|setup-config)\.php(/|$)`
 
-// InstallerPattern returns [installerPattern] to the text templates.
 func (v *Values) InstallerPattern() string { return installerPattern }
 
 // PrivatePatterns returns PCREs for files never to serve: PHP source, backups, dumps, logs and keys. scripts matches

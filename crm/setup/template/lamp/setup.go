@@ -18,7 +18,7 @@ import (
 // Setup describes an installed site for the commands of crm site. Get it from [ReadSetup] or [SetupOf].
 type Setup struct {
 	Outdated bool // release 1.0.0 made the site, and it was never updated
-	OwnApp   bool // the application is on the storage, and not from a package
+	OwnApp   bool // the application's code is on the storage, and not from a package
 	IsFarm   bool
 	Address  string   // as it is written in a URL
 	Names    []string // the host name, which may be the address, and its aliases
@@ -73,7 +73,7 @@ func (s Setup) Share() template.Step {
 	return template.Step{What: "prepare the files for the farm", Action: share}
 }
 
-// Served is read from the web server's current configuration, which the owner may have edited since the template ran.
+// Served describes the web server's current configuration files, which may have been edited since the template wrote them.
 type Served struct {
 	// Root and TLSRoot are the document roots for HTTP and HTTPS, relative to the site's directory.
 	Root, TLSRoot string
@@ -84,7 +84,7 @@ type Served struct {
 // ClosesInstaller reports whether the web server refuses WordPress's installer.
 func (s Served) ClosesInstaller() bool { return strings.Contains(s.Rules, installerPattern) }
 
-// HasNetworkRules reports whether the sites of a WordPress network find their files.
+// HasNetworkRules reports whether the configuration has the rewrite rules for a WordPress multisite network.
 func (s Served) HasNetworkRules() bool { return strings.Contains(s.Rules, sharedFilePattern) }
 
 // Names are the host names in the configuration, which may be wildcards.
@@ -109,6 +109,7 @@ func (s Setup) ReadServed(read Reader) (Served, error) {
 	return served, err
 }
 
+// rootIn returns the document root in a web server configuration, relative to ownDir, or otherwise if it has none there.
 func rootIn(config, otherwise string) string {
 	const pattern = `(?m)^\s*(?i:DocumentRoot|root)\s+["']?` + ownDir + `(/[^\s"';]*)?[\s"';]`
 	m := regexp.MustCompile(pattern).FindStringSubmatch(config)

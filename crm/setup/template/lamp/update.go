@@ -57,13 +57,11 @@ func (u Change) scheme() string {
 	return "http"
 }
 
-// URL is the site's address after the update.
 func (u Change) URL() string { return u.scheme() + "://" + u.to.Host }
 
 // Renames reports whether the site gets another host name.
 func (u Change) Renames() bool { return u.from.Host != u.to.Host }
 
-// Setup describes the site after the update.
 func (u Change) Setup() Setup { return setupOf(u.to, u.To.Rendered) }
 
 // PlanUpdate implements [template.Updater].
@@ -72,8 +70,8 @@ func (v *Values) PlanUpdate(common *template.Planner, update template.Update, pl
 	if u.mustStartSerially() {
 		plan.Wanted = v.configuration(startSerial)
 	}
-	asRun := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
-	plan.Base, plan.Wanted = asRun.Replace(plan.Base), asRun.Replace(plan.Wanted)
+	toCurrentScheme := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
+	plan.Base, plan.Wanted = toCurrentScheme.Replace(plan.Base), toCurrentScheme.Replace(plan.Wanted)
 	plan.Warnings = slices.Concat(u.conversionWarnings(), u.farmWarnings())
 	plan.Before = u.steps()
 	if u.stopsWordPress() {
@@ -82,10 +80,11 @@ func (v *Values) PlanUpdate(common *template.Planner, update template.Update, pl
 	u.planFarm(planner{common, v}, &plan.Work)
 }
 
-// mustStartSerially reports whether the owner has changed the group of a 1.0.0 site, and may rely on its serial start.
+// mustStartSerially reports whether the site's group must keep starting its members one after the other. Release 1.0.0 did that,
+// and an administrator who has since changed the group's members may rely on that order.
 func (u Change) mustStartSerially() bool {
-	made := u.From.Statements("group")[0]
-	members := made[1:slices.Index(made, "meta")]
+	statement := u.From.Statements("group")[0]
+	members := statement[1:slices.Index(statement, "meta")] // the statement is: group ID MEMBER... meta ...
 	return u.from.Edition == firstEdition && !slices.Equal(u.cluster.Groups[catalog.Lamp.Group()], members)
 }
 
@@ -93,8 +92,9 @@ func (u Change) stopsWordPress() bool {
 	return u.Active && u.LeavesPackage() && !isConverted(u.cluster)
 }
 
-// applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected
-// on purpose. "drbdadm net-options" does not read the options from the file.
+// applyMirrorTimeouts applies new DRBD network options. It runs only the net-options command from a dry run of "drbdadm adjust",
+// because the other commands would start a mirror that is down or disconnected on purpose. "drbdadm net-options" cannot be used,
+// since it does not read the options from the file.
 const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
 	commands=$(drbdadm --dry-run adjust site)
 	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e

@@ -12,7 +12,7 @@ import (
 
 // This file defines the variables of lamp-pair. Each has a field in Values, and an entry that binds it.
 
-// Values holds the variables of one site. The Meaning of each entry below explains its field.
+// Values holds the variables of one site. The Meaning texts in the functions below describe the fields.
 type Values struct {
 	template.Pair
 	Host    string
@@ -47,26 +47,23 @@ type Values struct {
 // App says where the application comes from: a WordPress archive, the distribution's package, or the owner's import.
 type App string
 
-// The values of app.
 const (
 	Upstream App = "upstream"
 	Packaged App = "wordpress"
 	Own      App = "own"
 )
 
-// WebServer names a web server, and its resource agent.
 type WebServer string
 
-// The web servers.
 const (
 	Apache WebServer = "apache"
 	Nginx  WebServer = "nginx"
 )
 
-// Edition identifies the release that made a site, for releases that saved no record. No further value is needed.
+// Edition is the saved layout version of a site. It identifies the release that set the site up, for releases that did not
+// record their rendered texts. Later releases do record them, so no new edition is needed.
 type Edition string
 
-// The editions.
 const (
 	firstEdition  Edition = "1" // release 1.0.0
 	secondEdition Edition = "2" // release 1.1.0
@@ -76,7 +73,6 @@ const (
 // ArchiveVariable is the variable for WordPress's archive: a URL, or a file with an absolute path.
 const ArchiveVariable = "archive"
 
-// The variables that other code refers to.
 const (
 	appVariable        = "app"
 	webrootVariable    = "webroot"
@@ -90,7 +86,6 @@ const (
 	machinesVariable   = "machines"
 )
 
-// Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	storage := v.StorageVariable(c, template.MirrorOrNFS, "where the database and the uploads are stored: "+
 		"either an NFS export, or a blank disk in each machine (mirrored by DRBD)")

@@ -21,7 +21,7 @@ import (
 	"systole/crm/setup/template/datastep/livecluster"
 )
 
-// CarryOut runs a step and then syncs, in case the machine loses power. Only an Action needs cluster.
+// CarryOut runs a step, and then syncs the file systems in case the machine loses power. cluster is used only by step.Action.
 func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) error {
 	defer syscall.Sync()
 	if step.Action != nil {
@@ -54,7 +54,8 @@ func writePrivate(f template.File) error {
 }
 
 func write(f template.File, mode fs.FileMode) error {
-	defer syscall.Umask(syscall.Umask(0o022)) // a server reads its settings as its own user
+	previous := syscall.Umask(0o022) // new directories must be readable for servers that do not run as root
+	defer syscall.Umask(previous)
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 		return err
 	}

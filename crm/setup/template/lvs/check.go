@@ -22,7 +22,7 @@ var checkKind = form.Text("a health check", func(text string) (template.Check, e
 	return template.Check(text), err
 })
 
-// withScheme expands a bare path to a plain HTTP check, on any port, as the directors of all releases read it.
+// withScheme expands a bare path such as /health to a plain HTTP check, even on port 443, as all releases' directors do.
 func withScheme(text string) string {
 	if strings.HasPrefix(text, "/") {
 		return "http path=" + text
@@ -45,7 +45,6 @@ func (v *Values) Checked() template.Check {
 	return template.Check(text)
 }
 
-// Protocols are those that the directors balance.
 func (v *Values) Protocols() []string {
 	if kind := v.Checked().Spec().Kind; kind == check.DNS || kind == check.UDP || v.Port == template.DNSPort {
 		return []string{"tcp", "udp"}
@@ -53,7 +52,6 @@ func (v *Values) Protocols() []string {
 	return []string{"tcp"}
 }
 
-// Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string {
 	spec := v.Checked().Spec()
 	breaksHandshake := spec.Kind == check.Alive || spec.Kind == check.TCP && !spec.Expect.Empty()

@@ -19,7 +19,6 @@ var files embed.FS
 
 var texts = template.NewTexts(files)
 
-// Template is crm template lvs-pair.
 var Template = &template.Template{
 	Name:      catalog.LVSTemplate,
 	Short:     "Two machines: LVS directors for real servers that need not be members of the cluster",
@@ -40,10 +39,8 @@ type Values struct {
 	Scheduler table.Scheduler
 }
 
-// Forward is how packets reach the real servers.
 type Forward string
 
-// The forwarding methods.
 const (
 	Direct Forward = "dr"
 	NAT    Forward = "masq"
@@ -55,7 +52,6 @@ const (
 	schedulerVariable = "scheduler"
 )
 
-// Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	return slices.Concat(v.AddressVariables(c, form.Fixed), []form.Variable{{
 		Name: serversVariable, Value: form.Bind(&v.Servers, form.List("addresses", form.Exclusive(form.Address))),
@@ -91,17 +87,18 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 // detectForward chooses direct routing if all real servers are in the virtual IP's subnet, and NAT if they are in one
 // other subnet of the director. Otherwise it returns "".
 func (v *Values) detectForward(m inspect.Machine) string {
-	theirs := template.NetOf(m, v.Servers[0])
-	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != theirs }
+	serverNet := template.NetOf(m, v.Servers[0])
+	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != serverNet }
 	switch {
-	case theirs.Device == "" || slices.ContainsFunc(v.Servers, elsewhere):
+	case serverNet.Device == "" || slices.ContainsFunc(v.Servers, elsewhere):
 		return ""
-	case theirs == template.NetOf(m, v.Address):
+	case serverNet == template.NetOf(m, v.Address):
 		return string(Direct)
 	}
 	return string(NAT)
 }
 
+// findPage detects the variable check: on port 80, the directors fetch the page "/".
 func (v *Values) findPage() string {
 	if v.Port == 80 {
 		return "/"
@@ -116,10 +113,8 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 
 func (v *Values) schedulerModule() string { return "ip_vs_" + string(v.Scheduler) }
 
-// Workload implements [template.Values].
 func (v *Values) Workload() template.Workload { return template.StatelessWorkload }
 
-// Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
 	d.Serving = "The site answers at " + v.Address.String()
@@ -133,7 +128,8 @@ func (v *Values) Design() (template.Design, error) {
 			service.Masqueraded = append(service.Masqueraded, at)
 		}
 	}
-	for _, service.Protocol = range v.Protocols() {
+	for _, protocol := range v.Protocols() {
+		service.Protocol = protocol
 		d.ClientPorts = append(d.ClientPorts, template.ClientPort(fmt.Sprint(v.Port, "/", service.Protocol)))
 		d.Directors.Services = append(d.Directors.Services, service)
 	}

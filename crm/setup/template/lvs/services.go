@@ -22,7 +22,6 @@ import (
 //	virtual tcp 192.0.2.10:80 scheduler=wlc; check tcp; real 10.0.0.11:80; real 10.0.0.12:80
 
 const (
-	// directorID is the resource that has the parameter.
 	directorID = "lvs"
 	// drainTimeout lets a removed server's downloads and keep-alive connections end, which nginx limits to an hour.
 	drainTimeout = "1h"
@@ -98,9 +97,13 @@ func (v *Values) editService(service []string, given form.Answers, states []api.
 	if _, isGiven := given[serversVariable]; !isGiven {
 		return slices.Concat(parts...), nil
 	}
+
+	// Keep the real servers that are still in servers=, drop the others, and add the new ones. "Live" servers get
+	// connections now. Dropping any server sets drain-timeout, so that its open connections can finish.
 	var kept [][]string
 	var keepsLive, removesLive bool
-	added, end, indent := slices.Clone(v.Servers), 1, " " // new servers go to kept[end], where the present ones end
+	added := slices.Clone(v.Servers)
+	insertAt, indent := 1, " " // new servers go after the last existing one, with the same indentation
 	for _, part := range parts {
 		server, isReal := realServer(part[0])
 		if !isReal {
@@ -109,7 +112,8 @@ func (v *Values) editService(service []string, given form.Answers, states []api.
 		}
 		isLive := mayBeLive(states, word(head[0], 1)+" "+netip.AddrPortFrom(v.Address, v.Port).String(), server)
 		if slices.Contains(v.Servers, server) {
-			kept, keepsLive = append(kept, part), keepsLive || isLive
+			kept = append(kept, part)
+			keepsLive = keepsLive || isLive
 			added = slices.DeleteFunc(added, func(a netip.Addr) bool { return a == server })
 		} else {
 			removesLive = removesLive || isLive
@@ -117,7 +121,7 @@ func (v *Values) editService(service []string, given form.Answers, states []api.
 				head[0] = withOption(head[0], "drain-timeout", drainTimeout)
 			}
 		}
-		end, indent = len(kept), indentOf(part[0])
+		insertAt, indent = len(kept), indentOf(part[0])
 	}
 	if removesLive && !keepsLive {
 		return nil, exit.Errorf(exit.Unsatisfied, "servers: this list removes the last real server that is up, so nobody "+
@@ -127,7 +131,7 @@ func (v *Values) editService(service []string, given form.Answers, states []api.
 	for _, server := range added {
 		lines = append(lines, fmt.Sprint(indent, "real ", netip.AddrPortFrom(server, v.Port)))
 	}
-	return slices.Concat(slices.Insert(kept, end, lines)...), nil
+	return slices.Concat(slices.Insert(kept, insertAt, lines)...), nil
 }
 
 // mayBeLive reports whether a real server passes its check and gets new connections of a virtual service. It returns
@@ -148,9 +152,10 @@ func mayBeLive(states []api.NodeDirectors, service string, server netip.Addr) bo
 	return true
 }
 
-// statements splits a text as the director does. Each statement keeps its indentation and its comment.
+// statements splits the parameter at newlines, and at semicolons outside quotes and comments, as the director does. Each
+// statement keeps its indentation and its comment.
 func statements(text string) (all []string) {
-	var quote byte // '#' within a comment
+	var quote byte // the quote character that is open, '#' within a comment, or 0
 	start := 0
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {

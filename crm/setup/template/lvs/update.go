@@ -25,7 +25,8 @@ func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, change
 	return answers, nil
 }
 
-// carryServices implements [template.Template.CarryOver]. It copies only services: other lines may restart the address.
+// carryServices implements [template.Template.CarryOver]. It copies only the parameter services from the changed configuration
+// into the running one, because a change to other lines might restart the virtual IP.
 func carryServices(running, changed string) string {
 	services := func(configuration string) string {
 		_, rest, _ := strings.Cut(configuration, `params services="`)
@@ -54,7 +55,7 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 		p.Refuse("check: this check would change whether the directors balance UDP; use crm configure edit %s", directorID)
 	case len(v.Protocols()) > 1 && !strings.Contains(plan.Base, "virtual udp"):
 		p.Refuse("this site does not balance UDP yet; run %s without variables first", plainUpdate)
-	case u.To.Rendered.Configuration != u.To.Configuration: // carryServices has left something out
+	case u.To.Rendered.Configuration != u.To.Configuration: // this release also changes lines besides services
 		plan.Warnings = append(plan.Warnings, "what this release does differently is left out, because it may "+
 			"restart the address; once both machines are updated, "+plainUpdate+" brings it in")
 	}
@@ -77,9 +78,10 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	}
 	if added != nil {
 		plan.Afterwards = u.To.Afterwards
-		if v.Forward == NAT { // the directors' rules name each server
+		if v.Forward == NAT { // the directors' firewall rules name each real server
 			plan.Afterwards += u.To.FirewallAdvice(p.Cluster)
 		}
+		// The instructions for the real servers follow the first line.
 		_, preparation, _ := strings.Cut(strings.TrimSpace(plan.Afterwards), "\n")
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("prepare %s first: a server gets connections as soon as it "+
 			"passes its check, and an unprepared one loses them\n%s", template.JoinAnd(added), preparation))

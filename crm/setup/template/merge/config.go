@@ -7,8 +7,9 @@ import (
 	"systole/crm/cib"
 )
 
-// Configuration applies the changes from original to wanted to the resources and constraints of current: a three-way
-// merge. Where the owner has changed the same value, it stays, and the template's is returned in skipped.
+// Configuration makes a three-way merge of the CIB's resources and constraints. original is what the template rendered earlier,
+// current is what the cluster has now, and wanted is what the template renders today. Where the administrator has changed the
+// same value as the template, the administrator's value stays, and the template's is returned in skipped.
 func Configuration(original, current, wanted *cib.Element) (merged *cib.Element, skipped []string) {
 	var m merger
 	merged = current
@@ -37,9 +38,9 @@ func (m *merger) element(original, current, wanted *cib.Element) *cib.Element {
 
 func (m *merger) attributes(original, current, wanted *cib.Element) *cib.Element {
 	for _, a := range wanted.AttrList() {
-		switch was, is := original.Get(a.Name), current.Get(a.Name); {
-		case a.Name == "id", a.Value == was, a.Value == is: // nothing to change
-		case is == was: // the owner has not changed it
+		switch originalValue, currentValue := original.Get(a.Name), current.Get(a.Name); {
+		case a.Name == "id", a.Value == originalValue, a.Value == currentValue: // nothing to change
+		case currentValue == originalValue: // the owner has not changed it
 			current = current.With(a.Name, a.Value)
 		default:
 			m.skipped = append(m.skipped, fmt.Sprintf("%s: %s=%q", wanted.ID(), a.Name, a.Value))
@@ -51,20 +52,21 @@ func (m *merger) attributes(original, current, wanted *cib.Element) *cib.Element
 // children merges the child elements. A new one goes after its predecessor in wanted, and one that the owner has
 // deleted stays deleted. A group's members are reordered only if the template has reordered them.
 func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element {
+	// Start from the current children, without those that the template has removed.
 	children := slices.DeleteFunc(slices.Clone(current.Children()), func(c *cib.Element) bool {
 		return original.IndexFunc(sameAs(c)) >= 0 && wanted.IndexFunc(sameAs(c)) < 0
 	})
-	next := 0
+	next := 0 // where a new child is inserted
 	for _, want := range wanted.Children() {
-		was, is := original.IndexFunc(sameAs(want)), slices.IndexFunc(children, sameAs(want))
+		inOriginal, inCurrent := original.IndexFunc(sameAs(want)), slices.IndexFunc(children, sameAs(want))
 		switch {
-		case is >= 0 && was >= 0: // all three have it
-			children[is] = m.element(original.Children()[was], children[is], want)
-			next = is + 1
-		case is >= 0: // both the owner and the template have added it
-			children[is] = m.element(cib.New(want.Name()), children[is], want)
-			next = is + 1
-		case was < 0: // only the template has added it
+		case inCurrent >= 0 && inOriginal >= 0: // all three have it
+			children[inCurrent] = m.element(original.Children()[inOriginal], children[inCurrent], want)
+			next = inCurrent + 1
+		case inCurrent >= 0: // both the owner and the template have added it
+			children[inCurrent] = m.element(cib.New(want.Name()), children[inCurrent], want)
+			next = inCurrent + 1
+		case inOriginal < 0: // only the template has added it
 			children = slices.Insert(children, next, want)
 			next++
 		}

@@ -23,14 +23,14 @@ func (h hunk) overlaps(other hunk) bool { return h.start < other.end && other.st
 // lines, because each line of these files is an independent setting.
 func Text(original, current, wanted string) (merged string, skipped []string) {
 	before, now := lines(original), lines(current)
-	edits := hunks(before, now)
-	all := slices.Clone(edits)
+	ownerEdits := hunks(before, now)
+	all := slices.Clone(ownerEdits)
 	for _, h := range hunks(before, lines(wanted)) {
-		conflicts := slices.ContainsFunc(edits, h.overlaps)
-		present := occurrences(now, h.lines) > occurrences(before, h.lines)
+		conflicts := slices.ContainsFunc(ownerEdits, h.overlaps)
+		alreadyAdded := occurrences(now, h.lines) > occurrences(before, h.lines)
 		inserts := h.start == h.end
 		switch {
-		case present && (inserts || conflicts): // current has the change already
+		case alreadyAdded && (inserts || conflicts): // current has the change already
 		case conflicts:
 			skipped = append(skipped, trimmed(h.lines)...)
 		default:

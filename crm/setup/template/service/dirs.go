@@ -55,7 +55,8 @@ func (f finder) dirs() string {
 	return cmp.Or(strings.Join(dirs, ","), "none")
 }
 
-// writtenDirs suggests dirs from where the units write on this machine (or else from guesses), plus their settings.
+// writtenDirs suggests the variable dirs: the directories to which the units are found to write on this machine, plus their
+// configuration directories. If no writes were found, it uses the inspection's guesses.
 func (f finder) writtenDirs() string {
 	found := f.c.Machine(f.c.Here).Writes
 	if len(found.Traces) == 0 {
@@ -64,7 +65,7 @@ func (f finder) writtenDirs() string {
 	return strings.Join(leftbehind.Dirs(leftbehind.Listable(found.Traces), found.Config...), ",")
 }
 
-// dataWarnings name what the service would lack on the other machine.
+// dataWarnings returns warnings about data outside dirs=, which the service would lack after a failover.
 func (v *Values) dataWarnings(source inspect.Machine) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	found := source.Writes

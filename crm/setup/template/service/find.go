@@ -12,7 +12,6 @@ import (
 
 // This file detects a service's variables on the machine that runs it now: its real units, accounts, data and port.
 
-// Questions implements [template.Values].
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
 	q.Files = append(usualDirs(), v.activeMarker(), v.fstabMark())
@@ -74,6 +73,7 @@ type finder struct {
 	c template.Cluster
 }
 
+// noUnits detects units=none for a site that has NFS exports.
 func (f finder) noUnits() string {
 	if f.Exports != nil {
 		return "none"
@@ -90,8 +90,9 @@ func (f finder) source() string {
 	return likelySource(here, peer, f.Mounted())
 }
 
-// likelySource returns the machine whose copy of dirs to keep: here, unless only the peer has files or has more of the
-// directories. It returns "" if the peer may have more data, because the owner must then choose.
+// likelySource returns the machine whose copy of dirs should become the service's data. That is normally here. It is the peer if
+// here has no files, and the peer has files or at least more of the directories. It returns "" if the peer may have more data
+// than here, because the administrator must then choose.
 func likelySource(here, peer inspect.Machine, dirs []string) string {
 	const noise = 256 // a difference in bytes that is ignored, such as a PID file
 	ours, theirs := dataOn(here, dirs), dataOn(peer, dirs)
@@ -146,7 +147,8 @@ func (f finder) members() string {
 	return memberList.Format(all)
 }
 
-// clients defaults to the virtual IP's subnet, unless the machine has exports already, whose access it might widen.
+// clients detects the variable clients as the virtual IP's subnet. It detects nothing if the machine already has NFS exports,
+// because the subnet might admit more clients than those do.
 func (f finder) clients() string {
 	source := f.dataSource(f.c)
 	network := template.NetOf(source, f.Address).Address

@@ -9,8 +9,9 @@ import (
 	"systole/crm/setup/template/datastep"
 )
 
-// This file plans --apply, which moves a running service and its data into the cluster. The source (from=) formats the
-// storage and copies its directories there. Storage that the cluster may have used is never overwritten.
+// This file plans --apply, which moves a running service and its data into the cluster. The source machine (from=) formats the
+// storage and copies its directories there. Each machine records the state of its storage as a [datastep.Mark], so that storage
+// which the cluster may have used is never overwritten.
 
 // Plan implements [template.Values].
 func (v *Values) Plan(common *template.Planner) {
@@ -42,7 +43,8 @@ func (p planner) wasLoaded() bool {
 
 // prepareStorage plans one machine's side of the storage, and stops the units on the machine that is not the source.
 func (p planner) prepareStorage(s template.Side) {
-	if !p.Loaded { // save first: a formatted disk is no longer detected as the blank one
+	// Save the answers before formatting. Afterwards, a repeated run could no longer detect storage= as the blank disk.
+	if !p.Loaded {
 		p.SaveAnswers(s.Machine)
 	}
 	isSource := s.Node == p.Creator
@@ -59,7 +61,7 @@ func (p planner) prepareStorage(s template.Side) {
 	default:
 		p.PlanSecondSide(s)
 	}
-	if !isSource && !p.Admits(s.Node) {
+	if !isSource && !p.Admits(s.Node) { // the cluster does not use this machine for the service yet
 		const what = "stop and disable %s; the files of this machine stay, but are no longer used"
 		p.Add(s.Node, p.v.takeOverUnits(p.v.Taken(), what))
 	}
@@ -103,7 +105,8 @@ func (p planner) checkSameDisk(s, first template.Side) {
 	}
 }
 
-// handOver sets [template.Plan.Handover]: which machines the source waits for, and whether it copies its data.
+// handOver sets [template.Plan.Handover]: the machines that must be prepared before the source loads the configuration, and the
+// steps that copy the source's data, unless the storage already has data.
 func (p planner) handOver() {
 	source := p.Side(p.Creator)
 	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{sealStep(source)}}}
@@ -131,7 +134,7 @@ func (p planner) fill(source, peer template.Side) {
 	dirs, units := p.v.Mounted(), p.v.Taken()
 	p.checkMovable(dirs, nil)
 	data, size := dataOn(source.Machine, dirs), p.volumeSize()
-	if size > 0 && data.Bytes > size/10*9 {
+	if size > 0 && data.Bytes > size/10*9 { // leave 10% for the file system's overhead
 		p.Refuse("%s has %s of data, which does not fit on a disk of %d MiB; specify a larger one with storage=",
 			source.Node, formatSize(data), size>>20)
 	}
@@ -147,7 +150,7 @@ func (p planner) fill(source, peer template.Side) {
 		{What: "stop " + commaList(units) + ", and copy " + commaList(dirs) + " to the storage", Action: fill},
 		p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on"),
 	}
-	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, Whole: true}.restore(source.Machine)}
+	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, RemoveDropIns: true}.restore(source.Machine)}
 }
 
 // runsOn reports whether systemd runs one of the service's units on a machine.

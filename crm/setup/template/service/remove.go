@@ -14,9 +14,9 @@ import (
 type outcome string
 
 const (
-	idle      outcome = "idle"    // older files, and nothing that runs
-	local     outcome = "local"   // the service, on the machine's own directories
-	onStorage outcome = "mounted" // the service, on the storage
+	idle      outcome = "idle"    // the service does not run here, and the local files are outdated
+	local     outcome = "local"   // the service runs here, on the machine's own directories
+	onStorage outcome = "mounted" // the service runs here, on the storage
 )
 
 // fstabMark returns the path of a file that exists once --remove has run with --keep-storage.
@@ -37,7 +37,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 		r.After = append(r.After, p.settleStep(here))
 	}
 	result := p.outcomeOn(here, by)
-	freeing := unitRelease{Values: v, Freed: v.Taken(), Whole: true}
+	freeing := unitRelease{Values: v, Freed: v.Taken(), RemoveDropIns: true}
 	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
 	if result != idle {
 		freeing.Enabled, freeing.Started = v.Taken(), v.Taken()
@@ -59,7 +59,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 func (p planner) getsData(s template.Side) bool { return p.Loaded || s.Mark == datastep.Returned }
 
 func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
-	keepsStorage := template.HasFile(s.Machine, p.v.fstabMark()) // as an interrupted run has chosen
+	keepsStorage := template.HasFile(s.Machine, p.v.fstabMark()) // an interrupted --remove had --keep-storage
 	if p.Loaded {
 		keepsStorage = by == template.ByMount
 	}
@@ -73,11 +73,12 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	return idle
 }
 
-// planHandBack moves the service here, pauses it, copies the data out unless the storage is kept, and deletes it.
+// planHandBack returns the steps that move the service to this machine, stop it except for its storage, copy the data to the
+// local disk unless the storage is kept, and delete the resources.
 func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
 	group := p.Names().Group()
-	made := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))
-	ids := slices.DeleteFunc(made, func(id string) bool { return !p.Cluster.Has(id) })
+	fromTemplate := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))
+	ids := slices.DeleteFunc(fromTemplate, func(id string) bool { return !p.Cluster.Has(id) })
 	if foreign := template.Without(p.Cluster.Groups[group], ids); len(foreign) > 0 {
 		p.Refuse("the group %s has members that the template has not made (%s); stop and delete them first",
 			group, commaList(foreign))

@@ -1,7 +1,7 @@
 // Package service is the template that makes systemd units with their directories, or an NFS server, highly available.
 //
-// It moves the only copy of its owner's data. ../DESIGN.md says how the data gets to the storage and back, and which
-// copy is authoritative at each moment.
+// It handles the only copy of the user's data. --apply copies the local directories to the storage, which is authoritative from
+// then on; --remove hands the data back to one machine.
 package service
 
 import (
@@ -23,7 +23,6 @@ var files embed.FS
 
 var texts = template.NewTexts(files)
 
-// Template is crm template service.
 var Template = &template.Template{
 	Name:  catalog.ServiceTemplate,
 	Short: "Two machines: any service with its data, or an NFS server, on a mirrored disk, a shared disk or NFS",
@@ -48,10 +47,8 @@ const (
 	nfsServer catalog.Resource = "nfs"
 )
 
-// Workload implements [template.Values].
 func (v *Values) Workload() template.Workload { return template.StatefulWorkload }
 
-// Volume is the service's file system.
 func (v *Values) Volume() template.Volume {
 	return v.NewVolume(mountRoot+"/"+v.Name, markDir+"/"+v.Name, v.MountOptions)
 }
@@ -59,7 +56,6 @@ func (v *Values) Volume() template.Volume {
 // activeMarker returns a path that exists only on the machine that has the storage mounted.
 func (v *Values) activeMarker() string { return v.Volume().Mount + "/files" }
 
-// IsActive implements [template.Updater].
 func (v *Values) IsActive(m inspect.Machine) bool { return template.HasFile(m, v.activeMarker()) }
 
 func (v *Values) memberUnits() (units []string) {
@@ -69,7 +65,8 @@ func (v *Values) memberUnits() (units []string) {
 	return units
 }
 
-// Taken returns the units that the cluster takes over, and that systemd must no longer start by itself.
+// Taken returns the units that the cluster takes over, and that systemd must no longer start by itself. They include umbrella
+// units, such as postgresql for postgresql@15-main.
 func (v *Values) Taken() []string {
 	units := v.memberUnits()
 	for _, m := range v.Members {
@@ -109,13 +106,10 @@ func (v *Values) id(kind, name string) string {
 	return v.Names().Prefix() + kind + "-" + part
 }
 
-// DirID is the resource that mounts a directory.
 func (v *Values) DirID(dir string) string { return v.id("dir", dir) }
 
-// ExportID is the resource that exports a directory.
 func (v *Values) ExportID(dir string) string { return v.id("export", dir) }
 
-// UnitID is the resource that runs a unit.
 func (v *Values) UnitID(unit string) string { return v.id("unit", unit) }
 
 // FSID is the number by which NFS clients know an export.
@@ -129,7 +123,6 @@ func (v *Values) CheckedUnit() string {
 	return v.Members[len(v.Members)-1].Unit
 }
 
-// Checked returns the health check of [Values.CheckedUnit].
 func (v *Values) Checked() template.Check {
 	if v.CheckedUnit() == "" {
 		return template.NoCheck
@@ -137,7 +130,6 @@ func (v *Values) Checked() template.Check {
 	return v.Check.ForUnit(v.CheckedUnit())
 }
 
-// Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	if err := v.check(); err != nil {
 		return template.Design{}, exit.With(exit.DataErr, err)
@@ -169,7 +161,8 @@ func (v *Values) Design() (template.Design, error) {
 	return d, nil
 }
 
-// These directories belong to one machine. Neither they nor their parents may fail over, nor anything in machineTrees.
+// These directories must not fail over, because each machine needs its own; nor may their parents. A subdirectory of
+// machineDirs, such as /var/log/app, may fail over, but a subdirectory of machineTrees may not.
 var (
 	machineTrees = []string{
 		"/boot", "/dev", "/proc", "/run", "/sys", "/etc/drbd.d", "/etc/systemd", "/etc/systole", "/var/lib/dpkg",
@@ -214,7 +207,8 @@ func (v *Values) checkDirs() error {
 		}
 		byID[v.DirID(dir)] = dir
 		for _, own := range slices.Concat(machineTrees, machineDirs) {
-			if within(own, dir) || within(dir, own) && slices.Contains(machineTrees, own) {
+			isInTree := within(dir, own) && slices.Contains(machineTrees, own)
+			if within(own, dir) || isInTree {
 				return fmt.Errorf("%s cannot fail over, because each machine needs its own %s; "+
 					"specify only the service's directories", dir, own)
 			}

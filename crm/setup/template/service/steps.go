@@ -45,7 +45,8 @@ func (p planner) mountedNow() (dirs []string) {
 	return dirs
 }
 
-// takeOverUnits stops the units in stopped, and disables all of [Values.Taken]. what has a %s for the latter.
+// takeOverUnits returns a step that stops the units in stopped, and disables all units that the cluster takes over. what is the
+// step's description, with a %s for the list of disabled units.
 func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
 	script := texts.Render("take.sh", struct {
 		*Values
@@ -58,8 +59,8 @@ func (v *Values) takeOverUnits(stopped []string, what string) template.Step {
 type unitRelease struct {
 	*Values
 	Freed, Enabled, Started []string
-	// Whole is true if the entire service leaves the cluster, so that its systemd drop-ins are removed too.
-	Whole bool
+	// RemoveDropIns is true if the entire service leaves the cluster, so that its systemd drop-in files are removed too.
+	RemoveDropIns bool
 }
 
 // restore returns an undo step that puts the freed units back into the state that they have on m now.

@@ -36,7 +36,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		take.Script += texts.Render("unmask", unitRelease{Freed: gone})
 	}
 	plan.After = []template.Step{take}
-	if u.PeerUpdated { // the other machine has done the rest
+	if u.PeerUpdated { // the other machine has already changed the storage and the CIB
 		return
 	}
 
@@ -50,6 +50,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		return
 	}
 	pause, resume := p.pause(here, mounted)
+	// If the list of resources changes, the service is stopped meanwhile, with its storage still mounted.
 	needsPause := !slices.Equal(u.From.IDs("primitive"), u.To.IDs("primitive"))
 	if !needsPause {
 		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
@@ -75,18 +76,18 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 }
 
-// checkAddedDirs refuses to copy a new directory from this machine if the peer seems to have its data, unless from=
-// (the argument chosen) names this machine.
+// checkAddedDirs refuses to copy a new directory from this machine if the peer seems to have the real data. chosen is the value
+// of from=; if it names this machine, the check is skipped.
 func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	here := p.Cluster.Machine(p.Cluster.Here)
 	peer := p.Cluster.Machine(p.PeerOf(here.Node))
-	usePeers := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
+	advice := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
 		"and repeat this command there", peer.Node, p.Names().Group())
 	switch chosen {
 	case here.Node: // the owner has confirmed this machine's files
 	case peer.Node:
 		if len(added) > 0 {
-			p.Refuse("from: an update copies only from the active machine; %s", usePeers)
+			p.Refuse("from: an update copies only from the active machine; %s", advice)
 		}
 	case "":
 		for _, dir := range added {
@@ -94,7 +95,7 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 			isOnStorage := withinAny(dir, mounted) // the peer has only an outdated original
 			if !isOnStorage && likelySource(here, peer, dirs) != here.Node {
 				p.Refuse("%s has %s on %s, but %s on %s; %s; to use those of %[5]s, add from=%[5]s",
-					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, usePeers)
+					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, advice)
 			}
 		}
 	default:
@@ -117,11 +118,11 @@ func (p planner) checkUpdate(from *Values, newUnits []string) {
 	p.checkAccounts()
 	p.CheckUnits(newUnits)
 	p.checkNFSServer()
-	moves := p.Address != from.Address && p.Cluster.VirtualIPs[p.Names().ID(catalog.VIP)] != p.Address
+	addressChanges := p.Address != from.Address && p.Cluster.VirtualIPs[p.Names().ID(catalog.VIP)] != p.Address
 	for _, node := range p.Nodes.List() {
 		m := p.Cluster.Machine(node)
 		p.CheckSoftware(m, p.Needs)
-		if moves {
+		if addressChanges {
 			p.CheckAddresses(m)
 		}
 	}

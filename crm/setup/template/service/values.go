@@ -16,7 +16,7 @@ type Values struct {
 	Exports []string
 	Units   []string // as the owner has named them
 	Dirs    []string
-	Except  []string // patterns for what the units write, but need not take along
+	Except  []string // patterns of paths that the units write, but that need not fail over
 	From    string   // the machine whose data the service keeps
 	Members []Member // the real units behind Units
 
@@ -30,7 +30,6 @@ type Values struct {
 	MountOptions string // only on disks
 }
 
-// The variables that other code refers to.
 const (
 	exportsVariable = "exports"
 	unitsVariable   = "units"
@@ -39,7 +38,6 @@ const (
 	membersVariable = "members"
 )
 
-// Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	f := finder{v, c}
 	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.Changeable), v.serverVariables(f),

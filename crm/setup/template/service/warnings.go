@@ -48,10 +48,11 @@ func (v *Values) listenWarnings(units []inspect.Service, own netip.Addr) []strin
 	var listens []netip.AddrPort
 	for _, unit := range units {
 		for _, at := range unit.Listens {
-			bindsEach := at.Addr() == own && slices.ContainsFunc(unit.Listens, func(other netip.AddrPort) bool {
+			bindsOwnAndLoopback := at.Addr() == own && slices.ContainsFunc(unit.Listens, func(other netip.AddrPort) bool {
 				return other.Addr().IsLoopback() && other.Port() == at.Port()
 			})
-			if at.Addr().IsUnspecified() || at.Addr() == v.Address || bindsEach && unit.FollowsAddresses {
+			willBindVIP := bindsOwnAndLoopback && unit.FollowsAddresses
+			if at.Addr().IsUnspecified() || at.Addr() == v.Address || willBindVIP {
 				return nil
 			}
 			listens = append(listens, at)

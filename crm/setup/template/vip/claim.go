@@ -18,7 +18,6 @@ import (
 // Claim is the command that makes the provider route the address to this machine, or "".
 type Claim string
 
-// Variable returns the variable that is bound to c.
 func (c *Claim) Variable() form.Variable {
 	return form.Variable{
 		Name: agent.ClaimParam, Value: form.Bind(c, form.Or("none", form.Text("a command", parseClaim))),
@@ -40,7 +39,8 @@ func parseClaim(s string) (Claim, error) {
 	return Claim(strings.TrimSpace(s)), err
 }
 
-// check refuses shell syntax in a new command. parseClaim must accept it, because saved answers may have it.
+// check refuses shell syntax in a new command. This is separate from parseClaim, which must still accept such a command in the
+// saved answers of an existing site.
 func (c Claim) check(p *template.Planner) {
 	if err := verify.Command(string(c)); err != nil {
 		p.Refuse("%s: %v", agent.ClaimParam, err)

@@ -12,16 +12,15 @@ import (
 	"systole/resources/servers"
 )
 
-// This file detects the variables service, clone, port, check and follow. A loaded site's answers must not change.
+// This file detects the variables service, clone, port, check and follow. For a site that is already in the CIB, detection must
+// not yield other values than the site was set up with.
 
 const (
-	httpPort  = 80
-	httpsPort = 443
-	// patroniPort is the usual one of Patroni's API.
+	httpPort    = 80
+	httpsPort   = 443
 	patroniPort = 8008
 )
 
-// Questions implements [template.Values].
 func (v *Values) Questions(template.Cluster) inspect.Questions {
 	return inspect.Questions{
 		Units: slices.Concat(servers.Units(servers.Web), servers.Units(servers.DNS)),
@@ -66,19 +65,21 @@ func (f finder) missesPort(port uint16) bool {
 	}
 	name := template.UnitName(f.Unit)
 	elsewhere := func(m inspect.Machine) bool { return m.Units[name].Active && !slices.Contains(m.Ports[port], name) }
-	return f.isNew() && f.c.Any(elsewhere)
+	return f.mayDetectPort() && f.c.Any(elsewhere)
 }
 
-// isNew reports whether detection may run: the site is not loaded, or it has a name, and so has always saved its port.
-func (f finder) isNew() bool { return f.Name != "" || !f.c.Has(f.Names().ID(catalog.Server)) }
+// mayDetectPort reports whether the port may be detected. It is false for an unnamed site that is already in the CIB, whose saved
+// answers may be from a release without port=. A named site has always saved its port.
+func (f finder) mayDetectPort() bool { return f.Name != "" || !f.c.Has(f.Names().ID(catalog.Server)) }
 
-// servesDNS reports whether a new site's unit is a DNS server, and does not run without port 53, as dnsmasq can.
+// servesDNS reports whether a new site's unit acts as a DNS server. A known DNS unit does not count if it is running while
+// nothing but systemd-resolved listens on port 53, as with a dnsmasq that only serves DHCP.
 func (f finder) servesDNS() bool {
 	lacksPort := func(m inspect.Machine) bool {
 		programs := template.Without(m.Ports[template.DNSPort], []string{"systemd-resolve"})
 		return m.Units[template.UnitName(f.Unit)].Active && len(programs) == 0
 	}
-	return f.isNew() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
+	return f.mayDetectPort() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
 }
 
 // inferPort derives the client port from the check: PostgreSQL's for a Patroni check, the check's own port for a server

@@ -18,14 +18,13 @@ import (
 // Follow is the variable follow. It says whether the check passes on any working server, or only on a primary.
 type Follow string
 
-// The values of follow.
 const (
 	AnyServer Follow = "any"
 	Primary   Follow = "primary"
 )
 
-// primaryPages are the paths of Patroni's API that return 200 only on the leader. They make follow=primary the default.
-// A default is not saved, so adding a path would change the existing sites that check it.
+// primaryPages are the paths of Patroni's API that return 200 only on the leader. Checking one makes follow=primary the default.
+// Do not add paths: defaults are not saved, so an existing site that checks the new path would change its behavior.
 var primaryPages = []string{"/primary", "/master", "/leader", "/read-write", "/standby-leader"}
 
 func isPrimaryCheck(text string) bool {
@@ -47,11 +46,13 @@ func (v *Values) unmanagedDesign() (template.Design, error) {
 	if err != nil {
 		return template.Design{}, exit.With(exit.DataErr, err)
 	}
+	interval := fmt.Sprint(spec.Interval.Milliseconds(), "ms")
+	timeout := fmt.Sprint(int(spec.Timeout.Seconds())+20, "s") // of the monitor operation, which must outlast the check
 	d := template.Design{
 		Configuration: texts.Render("foreign.crm", struct {
 			*Values
 			Interval, Timeout string
-		}{v, fmt.Sprint(spec.Interval.Milliseconds(), "ms"), fmt.Sprint(int(spec.Timeout.Seconds())+20, "s")}),
+		}{v, interval, timeout}),
 		Serving:         "The server answers at " + v.Address.String(),
 		Caveat:          "The cluster only moves the address. It starts and stops no server, and copies no data.",
 		NeedsNewRelease: true,

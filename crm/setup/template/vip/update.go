@@ -18,7 +18,8 @@ func (v *Values) IsActive(inspect.Machine) bool { return true }
 func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
 	answers := t.LatestAnswers(c)
 	if s, err := t.SiteOn(c.LastPrepared()); err == nil && s.Values.(*Values).FollowsPrimary() {
-		answers[followVariable] = string(Primary) // it may have been the default of the old check
+		// follow=primary may have been an unsaved default of the old check. Keep it even if the check changes.
+		answers[followVariable] = string(Primary)
 	}
 	maps.Copy(answers, changes)
 	return answers, nil

@@ -21,7 +21,6 @@ var files embed.FS
 
 var texts = template.NewTexts(files)
 
-// Template is crm template vip.
 var Template = &template.Template{
 	Name:  catalog.VIPTemplate,
 	Short: "Any number of machines: one virtual IP in front of a systemd unit, a container or a primary; copies no data",
@@ -50,7 +49,7 @@ type Values struct {
 // Runs says where the unit runs.
 type Runs string
 
-// The unit runs on both machines, or only beside the address.
+// With OnBoth, the unit runs on all machines. With Once, it runs only on the machine that has the virtual IP.
 const (
 	OnBoth Runs = "both"
 	Once   Runs = "once"
@@ -63,7 +62,6 @@ const (
 
 var cloneKind = form.ZeroAs("new", form.Matching[string]("a resource", `^[A-Za-z_][\w.-]*$`, "web"))
 
-// Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	name := []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
@@ -105,7 +103,6 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}, v.FencingVariables(c, v.Workload))
 }
 
-// Workload implements [template.Values].
 func (v *Values) Workload() template.Workload {
 	if v.Runs == Once {
 		return template.SingleInstanceWorkload
@@ -121,7 +118,8 @@ func (v *Values) Checked() template.Check {
 	return v.Check.ForUnit(v.Unit)
 }
 
-// AddressMeta returns the meta attribute client-ports for the virtual IP, or "" if the port is 80 or the check has it.
+// AddressMeta returns the meta attribute client-ports for the virtual IP resource. It returns "" if the port is the default, 80,
+// or if the health check already names the port.
 func (v *Values) AddressMeta() string {
 	spec := v.Checked().Spec()
 	if v.Port == httpPort || spec.AsksTarget() && spec.Kind != check.Ping {
@@ -138,7 +136,7 @@ func (v *Values) clientPorts() []template.ClientPort {
 	return template.ClientPorts(v.Port, v.Check)
 }
 
-// isSeparateDatabase reports whether the site's own unit is a database, whose data it does not copy.
+// isSeparateDatabase reports whether the site's unit is a database, of which each machine would then have a separate copy.
 func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
 
 // configuration renders the crm script. meta has extra meta attributes for the unit, each after a space.
@@ -149,7 +147,6 @@ func (v *Values) configuration(meta string) string {
 	}{v, meta})
 }
 
-// Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	if v.Unit == "" {
 		return v.unmanagedDesign()
@@ -188,7 +185,6 @@ func (v *Values) Plan(p *template.Planner) {
 	p.PrepareMachines(nil)
 }
 
-// Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string {
 	if v.FollowsPrimary() && v.Port == patroniPort {
 		return []string{fmt.Sprintf(`port=%d is Patroni's API, so nothing tests whether clients reach the database; `+

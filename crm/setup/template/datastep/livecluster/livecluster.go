@@ -23,7 +23,6 @@ func Host(src *source.Source) datastep.Host {
 	return datastep.Host{Cluster: cluster{src, programs}, Programs: programs}
 }
 
-// cluster implements [datastep.Cluster].
 type cluster struct {
 	src      *source.Source
 	programs datastep.Programs
@@ -75,7 +74,8 @@ func (c cluster) Delete(ctx context.Context, resources []string) error {
 	return c.crm(ctx, append([]string{"configure", "delete"}, resources...)...)
 }
 
-// crm runs a crm command. That is terminated if this process dies, because it does not hold the step's lock.
+// crm runs a crm command. The command is terminated if this process dies: it does not inherit the step's lock, so it could
+// otherwise run concurrently with a repeated step.
 func (c cluster) crm(ctx context.Context, args ...string) error {
 	command := []string{"crm"}
 	if place := c.src.Place(); place.Kind == source.Live && place.Path != "" {
@@ -98,7 +98,8 @@ func (c cluster) ClearTargetRole(ctx context.Context, members []string) error {
 	return err
 }
 
-// withoutTargetRole removes target-role, and any set left empty, which an update would mistake for the owner's edit.
+// withoutTargetRole removes the meta attribute target-role. It also removes a meta_attributes set that is left empty, which a
+// later --update would mistake for a manual edit.
 func withoutTargetRole(resource *cib.Element) *cib.Element {
 	cleared := change.DeleteAll(resource, change.Attr{Tag: "meta_attributes", Name: "target-role"})
 	if cleared == resource {

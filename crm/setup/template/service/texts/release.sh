@@ -1,4 +1,4 @@
-{{- if .Whole}}
+{{- if .RemoveDropIns}}
 rm -f {{template "drop-ins" .}}
 {{- end}}
 {{template "unmask" .}}
