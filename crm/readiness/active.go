@@ -13,7 +13,7 @@ import (
 type ActiveResource struct {
 	Resource string
 	Agent    resources.AgentID
-	// Modules is a pattern for its kernel modules, and Helper a program that it may need.
+	// Modules is a shell pattern for the kernel modules it uses. Helper is a program that it may need, such as mount.nfs.
 	Modules, Helper string
 	MountPoint      string
 	CertbotDir      string // where certbot would keep its certificates
@@ -45,7 +45,7 @@ func (c *Cluster) ActiveResources(node string) (all []ActiveResource) {
 	return all
 }
 
-// Fenceable returns the nodes that fence each other, by name. There are none without fencing, or in maintenance.
+// Fenceable returns the sorted names of the nodes that can be fenced; none if fencing is off or the cluster is in maintenance.
 func (c *Cluster) Fenceable() (nodes []string) {
 	if !c.s.Options.Fencing || !c.s.HaveFencing || c.s.Options.Maintenance {
 		return nil
@@ -93,8 +93,9 @@ func (c *Cluster) OwnMounts(node string) (dirs []string) {
 	return dirs
 }
 
-// MayRelease reports whether stopping a resource that depends on d's file system may end whatever keeps that busy.
-// Another vendor's agent may have started anything, and a unit may have asked an engine for a container.
+// MayRelease reports whether an outside process that keeps the task's file system busy may end when a dependent resource stops.
+// That is possible if the resource is a script or a third-party agent, which may have started anything, or if the process is in a
+// container and the resource is a unit, which may have started that container.
 func (c *Cluster) MayRelease(d Task, container bool, native func(resources.AgentID) bool) bool {
 	return slices.ContainsFunc(c.ActiveResources(d.Op.Node), func(t ActiveResource) bool {
 		opaque := !native(t.Agent) || t.Agent.Type == "script" || container && IsUnit(t.Agent)

@@ -15,12 +15,12 @@ import (
 	"systole/resources"
 )
 
-// This file reads from the configuration what is needed to probe a virtual IP as a client: its checks, and which nodes take part.
+// This file reads from the CIB what is needed to probe a virtual IP as a client would: its health checks and the nodes involved.
 
 // Address is a virtual IP, with all that its checks need. Get them from [Cluster.Addresses].
 type Address struct {
 	VirtualIP
-	// Title names it in a headline.
+	// Title is the name of its service, for the summary of a problem. Params are the parameters of the IP resource.
 	Title  string
 	Params map[string]string
 	// Checks are the health checks of the servers behind it, by port.
@@ -29,26 +29,26 @@ type Address struct {
 	Directors []map[string]string
 	// Site is the host name of a web site behind it that has a monitor of its own; "" if there is none.
 	Site string
-	// AwaitsTLS reports that the address belongs to a lamp-pair site without HTTPS, which lists port 443 anyway.
+	// AwaitsTLS is true for a lamp-pair site that has no HTTPS yet. Such a site lists port 443, but nothing listens there.
 	AwaitsTLS bool
 	// Prober is the other node that acts as a client; "" if none is online.
 	Prober   string
 	Standbys []Standby
-	// Cleared is the text of the warnings about standbys that a drill has disproved.
+	// Cleared has the text of the standby warnings that a failover drill has proved wrong. They are not raised again.
 	Cleared string
 }
 
 // OwnCheck is the health check of a server.
 type OwnCheck struct {
 	Text string
-	// Primary reports that it passes on one node by design.
+	// Primary is true if the check is meant to pass only on one node, the one whose server is the primary.
 	Primary bool
 }
 
 // Standby is an online node that could hold an address.
 type Standby struct {
 	Node string
-	// Warm reports that a failover would start nothing but the address there.
+	// Warm is true if the servers behind the address already run there, so that a failover moves only the address.
 	Warm bool
 	// Directs reports that an LVS director runs there.
 	Directs bool
@@ -56,7 +56,8 @@ type Standby struct {
 
 // Addresses returns an Address for each of the [Cluster.VirtualIPs].
 func (c *Cluster) Addresses() (all []Address) {
-	index, running := c.Catalog(), map[string][]configured{}
+	index := c.Catalog()
+	running := map[string][]configured{} // by node
 	for _, f := range c.VirtualIPs() {
 		if running[f.Node] == nil {
 			running[f.Node] = c.configuredOn(f.Node)
@@ -99,16 +100,16 @@ func (c *Cluster) configuredOn(node string) (all []configured) {
 	return all
 }
 
-// addResource takes from a resource on the address's node what concerns the address.
+// addResource copies into a the settings that matter for probing, from a resource r that runs on the same node.
 func (a *Address) addResource(r configured) {
-	at, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
+	checked, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
 	switch agent := agentOf(r.Resource); {
 	case r.BaseID == a.Resource:
 		a.Params = r.params
 	case agent.Type == "ipvs":
 		a.Directors = append(a.Directors, r.params)
-	case at.Addr() == a.Address:
-		a.Checks[at.Port()] = OwnCheck{r.params[resources.CheckParam], effective.TruthOr(r.params[resources.CheckPrimaryParam], false)}
+	case checked.Addr() == a.Address: // r is a health check of a server at this address
+		a.Checks[checked.Port()] = OwnCheck{r.params[resources.CheckParam], effective.TruthOr(r.params[resources.CheckPrimaryParam], false)}
 	case IsSite(agent) && slices.Contains(a.Behind, r.BaseID):
 		if site, err := url.Parse(r.params["url"]); err == nil {
 			a.Site = site.Hostname()
@@ -116,7 +117,8 @@ func (a *Address) addResource(r configured) {
 	}
 }
 
-// proberAndStandbys returns the other nodes for an address. A standby is preferred as prober, because it is on the same network.
+// proberAndStandbys returns the node that probes the address, and the nodes that could take the address over. A standby is
+// preferred as the prober, because it is on the same network.
 func (c *Cluster) proberAndStandbys(f VirtualIP) (prober string, standbys []Standby) {
 	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == f.Resource })
 	for _, i := range c.s.NodesByName {
@@ -128,7 +130,7 @@ func (c *Cluster) proberAndStandbys(f VirtualIP) (prober string, standbys []Stan
 		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(f.Behind, r.BaseID) }
 		if c.eligible.Allows(c.s.Resources[address].Index, i) {
 			directs := slices.ContainsFunc(n.Active, func(r status.ResID) bool { return agentOf(&c.s.Resources[r]).Type == "ipvs" })
-			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absentOn(i), wouldStart), directs})
+			standbys = append(standbys, Standby{Node: n.Name, Warm: !slices.ContainsFunc(c.absentOn(i), wouldStart), Directs: directs})
 		}
 	}
 	if standbys != nil {

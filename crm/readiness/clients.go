@@ -13,15 +13,15 @@ import (
 	"systole/resources/servers"
 )
 
-// This file judges the probes of a virtual IP: whether clients are served now, and whether they would be on a standby.
-// crm/readiness/standby sends the probes. See "Asking as a client" in DESIGN.md.
+// This file judges the probes of a virtual IP: whether clients are served now, and whether they would be on a standby. The probes
+// are sent by crm/readiness/standby from another node, the prober. A director is an LVS load balancer.
 
 // Certainty is how sure it is that clients use a port.
 type Certainty uint8
 
 const (
 	Possible Certainty = iota // some program listens there
-	Likely                    // a resource behind the address, or a known server, does
+	Likely                    // the listener is a resource tied to the address, or a well-known server
 	Declared                  // the configuration names it
 )
 
@@ -32,15 +32,15 @@ type Port struct {
 	Certainty Certainty
 	// Server is the kind of what listens there; "" if that is not known.
 	Server servers.Kind
-	// Listens reports that the node of the address has a socket for it, and Forwarded that a director passes it on.
+	// Listens is true if the address's node has a socket for the port. Forwarded is true if a director forwards the port.
 	Listens, Forwarded bool
 	// ChecksFrontPage reports that this director requests the front page of its real servers, so another node may too.
 	ChecksFrontPage bool `json:",omitempty"`
-	// Listened reports that the node had such a socket in an earlier round.
+	// Listened is true if Listens was true in an earlier round of probes.
 	Listened bool
-	// Answered reports that the port has answered another node, and Page that its front page has worked, even before a move.
+	// Answered is true if the port has answered the prober before, and Page if its front page has worked. Both survive a move.
 	Answered, Page bool
-	// Visited reports that real clients were seen since it last answered another node.
+	// Visited is true if real clients have used the port since the last time that it answered the prober.
 	Visited bool
 }
 
@@ -85,10 +85,10 @@ func (r Reply) Failed() bool { return r.Outcome == Refused || r.Outcome == Dropp
 // Observation is all that one round has seen of a port.
 type Observation struct {
 	Port
-	// Remote is the reply to the prober. Local is the reply to the address's own node, which probes only if Remote
-	// proves nothing.
+	// Remote is the reply that the prober got. Local is the reply that the address's own node got; that node probes only if the
+	// remote probe has failed or could not be sent.
 	Remote, Local Reply
-	// Clients reports that it was seen to answer other hosts.
+	// Clients is true if the port was seen to answer hosts other than the prober in this round.
 	Clients bool
 	// PageFault describes how its front page fails, if that has worked before.
 	PageFault string
@@ -101,7 +101,7 @@ func (a Address) Serves(o Observation) bool {
 	return o.Remote.Outcome == Accepted || o.Clients || a.Prober == "" && o.Local.Outcome == Accepted
 }
 
-// fails reports whether a port is down for clients. One that has had clients, and only blocks the prober, is not.
+// fails reports whether a port is down for clients. A port that has had real clients and blocks only the prober is not down.
 func (a Address) fails(o Observation) bool {
 	return !a.Serves(o) && (o.Local.Failed() || o.Remote.Failed() && !o.Visited)
 }
@@ -112,13 +112,16 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	f := Finding{Key: Key{Reachable, a.Resource}, Node: a.Node, Peer: a.Prober}
 	served := lists.Filter(seen, a.Serves)
 	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
+	// If no likely client port works, any guessed one that fails may be the service's main port.
 	likelyTheService := func(o Observation) bool { return o.Certainty == Likely && !servesClients }
 	faults := lists.Filter(seen, func(o Observation) bool {
 		return a.fails(o) && (o.Certainty == Declared || o.Answered || o.Visited || likelyTheService(o))
 	})
 	isOutage := func(o Observation) bool {
-		isSure := o.Answered || o.Visited || (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
-		return isSure && (o.Certainty == Declared || served == nil || likelyTheService(o))
+		usedToWork := o.Answered || o.Visited
+		serverIsGone := (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
+		clientsNeedIt := o.Certainty == Declared || served == nil || likelyTheService(o)
+		return (usedToWork || serverIsGone) && clientsNeedIt
 	}
 	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
 	pages := lists.Filter(seen, func(o Observation) bool { return o.PageFault != "" })
@@ -166,8 +169,8 @@ func (a Address) describe(ports []Observation) string {
 	})
 }
 
-// withRemedy adds the advice for failing ports. It suggests a move only to openStandby, and never makes silencing the
-// check the command.
+// withRemedy adds the advice for the failing ports to f. It suggests a move only if openStandby is set. Switching the check off
+// is mentioned in the text, but is never the suggested Command.
 func (a Address) withRemedy(f Finding, faults []Observation, openStandby string) Finding {
 	if faults == nil {
 		f.Remedy = fmt.Sprintf(`Repair the web server behind %s. If the change is intended, run "systemctl reload systoled" on %s.`, a.Address, a.Node)
@@ -187,7 +190,7 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 	case o.Local.Outcome == Refused:
 		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, ignore)
 		return f
-	case o.Forwarded && o.Remote.Outcome == Refused: // as a director does that has no live server
+	case o.Forwarded && o.Remote.Outcome == Refused: // a director refuses when all its real servers are down
 		f.Command = "crm lvs status"
 		f.Remedy = fmt.Sprintf("Run %q, and repair the real servers that are down. If they are up, open %s in the firewall on %s.", f.Command, o.Port, a.Node)
 	case o.Forwarded: // an open port is not enough on a director
@@ -241,10 +244,10 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		switch {
 		case o.Reply.Outcome == Deferred:
 			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
-		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn:
+		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn: // refused despite a listener: a firewall rejects it
 			closed = append(closed, o.Port)
 			addFault("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
-		case !s.Warm || !o.Listens || o.Forwarded:
+		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
 		case o.Bound == nil:
 			isBroken = true
 			addFault("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
@@ -294,16 +297,16 @@ const expiryNotice = 14 * 24 * time.Hour
 
 // JudgeCertificates returns the finding of the kind [Certificate].
 func (a Address) JudgeCertificates(all []Validity, now time.Time) Finding {
-	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node}
-	f = f.With(Passed, "")
+	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node, Verdict: Passed}
 	for _, v := range all {
 		subject := fmt.Sprintf("The certificate of %s at %s", v.Name, netip.AddrPortFrom(a.Address, v.Port))
-		switch left, day := v.Till.Sub(now), v.Till.UTC().Format(time.DateOnly); {
+		left, day := v.Till.Sub(now), v.Till.UTC().Format(time.DateOnly)
+		switch {
 		case left < 0:
 			return f.With(Faulty, subject+" expired on "+day)
 		case now.Before(v.From):
 			return f.With(Faulty, subject+" is not valid before "+v.From.UTC().Format(time.DateTime)+" UTC")
-		case left < min(expiryNotice, v.Till.Sub(v.From)/5):
+		case left < min(expiryNotice, v.Till.Sub(v.From)/5): // warn later about a short-lived certificate
 			f = f.With(Expiring, subject+" expires on "+day)
 		}
 	}

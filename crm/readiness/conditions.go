@@ -10,10 +10,10 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file combines problems and findings into two conditions for each service: Serving (clients get answers now) and
-// Ready (a standby could take over). See DESIGN.md.
+// This file combines problems and findings (the results of checks) into two conditions for each service: Serving, meaning that
+// clients get answers now, and Ready, meaning that a standby could take over.
 
-// ExpiresAfter is how long a finding counts. It allows for two rounds that have found their node busy.
+// ExpiresAfter is how long a finding stays valid. It is long enough for two rounds of checks to be skipped on a busy node.
 const ExpiresAfter = 10 * time.Minute
 
 // Outline is what [Assess] needs to know about a service. Get all of them from [Cluster.Outlines].
@@ -21,7 +21,7 @@ type Outline struct {
 	Name string
 	// Resources are the IDs of its parts and primitives.
 	Resources []string
-	// Sites are those of them whose monitors request the front page.
+	// Sites are the IDs of the primitives that monitor a web site by requesting its front page.
 	Sites []string
 	// VirtualIPs are its running virtual IPs.
 	VirtualIPs []VirtualIP
@@ -59,8 +59,8 @@ type Evidence struct {
 	Findings []Finding
 }
 
-// Assess adds the conditions of the services to the forecast, and withdraws each promise of a failover for which the
-// evidence is missing or adverse.
+// Assess adds the conditions of the services to the forecast. It also downgrades each failover that the forecast predicts, if a
+// check on the target node has failed or has no current result.
 func Assess(services []Outline, e Evidence) forecast.Forecast {
 	e.Findings, e.Problems = withoutStale(services, e.Findings), slices.Clone(e.Problems)
 	for i, f := range e.Findings {
@@ -68,7 +68,7 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 			e.Findings[i] = f.With(Unanswered, "its last result is "+problem.Length(age)+" old")
 		}
 		if p, faulty := e.Findings[i].Problem(); faulty && f.Verdict.Concludes() {
-			e.Problems = append(e.Problems, p) // it counts before it has lasted long enough to be announced
+			e.Problems = append(e.Problems, p) // count the fault now, although it may be too recent for an alert
 		}
 	}
 	e.Forecast = e.Forecast.Given(e.Problems)
@@ -117,7 +117,7 @@ func (e Evidence) servingCondition(v Outline) forecast.Condition {
 	for _, vip := range v.VirtualIPs {
 		all = append(all, e.servingAt(vip))
 	}
-	// An address that answers outranks one that cannot be asked, such as the private one of a farm.
+	// Choose the first status in this order. An address that answers outranks one that cannot be probed, such as a private one.
 	order := []forecast.ConditionStatus{forecast.ConditionUnknown, forecast.ConditionTrue, forecast.ConditionNotChecked}
 	return slices.MinFunc(all, func(a, b forecast.Condition) int {
 		return slices.Index(order, a.Status) - slices.Index(order, b.Status)
@@ -150,10 +150,10 @@ func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
 		return forecast.Condition{Status: forecast.ConditionUnknown, Evidence: vip.Address.String() + " has not been asked yet"}
 	}
 	f := e.Findings[i]
-	if f.Resource == "" {
+	if f.Resource == "" { // this finding stands for all checks of the node
 		f.Detail = f.String()
 	}
-	f.Node = cmp.Or(f.Peer, f.Node) // the node that has asked
+	f.Node = cmp.Or(f.Peer, f.Node) // name the node that has sent the probe
 	switch f.Verdict {
 	case Passed, Noted:
 		return e.fromFinding(forecast.ConditionTrue, f, f.Detail)
@@ -187,7 +187,8 @@ func (e Evidence) readyCondition(v Outline) forecast.Condition {
 	return e.readyByFindings(v, worst)
 }
 
-// readyByFindings judges a failover that no problem endangers. The age of the result is that of the standby's oldest finding.
+// readyByFindings returns the Ready condition from the standby's checks, given that no open problem endangers the failover s. If
+// all checks have passed, the condition has the age of the oldest one.
 func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condition {
 	ready := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "no standby has a check for it"}
 	if s.Verdict == forecast.Unknown {
@@ -196,12 +197,13 @@ func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condit
 	for _, f := range e.Findings {
 		onStandby := f.Node == s.To || s.To == "" && f.Node != s.Node
 		involved := v.has(f.Resource) || s.ReliesOnCheck(f.Resource, f.Node) || f.Resource == "" && onStandby
-		switch passed := e.fromFinding(forecast.ConditionTrue, f, f.Node+" has passed its checks"); {
-		case !involved, f.Check.ConcernsServing():
+		passed := e.fromFinding(forecast.ConditionTrue, f, f.Node+" has passed its checks")
+		switch {
+		case !involved, f.Check.ConcernsServing(): // irrelevant to this failover
 		case !f.Verdict.Concludes():
 			return e.fromFinding(forecast.ConditionUnknown, f, f.String())
-		case !onStandby, s.Verdict == forecast.Unknown:
-		case f.Resource == "":
+		case !onStandby, s.Verdict == forecast.Unknown: // a result, but no proof that the standby is ready
+		case f.Resource == "": // the standby has run no checks at all
 			return e.fromFinding(forecast.ConditionNotChecked, f, f.String())
 		case passed.AgeMS >= ready.AgeMS:
 			ready = passed

@@ -17,7 +17,7 @@ type DataService struct {
 	Site catalog.Site
 	// Units are those that the Resources run.
 	Units, Resources []string
-	// Listed are the directories that move, and Except the exceptions that are set for the service.
+	// Listed are the mount points of its file systems, which fail over with it. Except are the paths that may stay behind.
 	Listed, Except []string
 
 	exports bool // it has an NFS export
@@ -39,7 +39,7 @@ func (c *Cluster) DataServices(node string) (all []DataService) {
 	}
 	for _, service := range catalog.Read(c.s) {
 		laysOutItsData := service.Site != (catalog.Site{}) && service.Site.Template != catalog.ServiceTemplate
-		if laysOutItsData {
+		if laysOutItsData { // a template such as lamp-pair puts all data on the shared storage itself
 			continue
 		}
 		if v := c.dataService(service, n); v.Units != nil && v.Listed != nil {
@@ -57,7 +57,7 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 			agent := agentOf(r)
 			isVolume := v.Site != (catalog.Site{}) && r.BaseID == v.Site.ID(catalog.Data)
 			switch {
-			case isVolume, !slices.Contains(r.Active, n.Index):
+			case isVolume, !slices.Contains(r.Active, n.Index): // skip the template's underlying volume, and what does not run here
 			case agent.Type == "exportfs":
 				v.exports = true
 			case Mounts(agent):
@@ -73,8 +73,8 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 	return v
 }
 
-// PersonalDirs returns the directories whose file owners all need an account on the standby. Those are the ones that
-// the template has set up, except for NFS exports, whose files belong to the clients' accounts.
+// PersonalDirs returns the directories in which every file owner needs an account on the standby, as in a mail spool. These are
+// the directories of template services, except for NFS exports, whose files belong to accounts of the clients.
 func (c *Cluster) PersonalDirs(node string) (dirs []string) {
 	for _, v := range c.DataServices(node) {
 		if v.Site != (catalog.Site{}) && !v.exports {

@@ -12,7 +12,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file defines the kinds of checks and their results (findings), and words the problem for each faulty result.
+// This file defines the kinds of checks and their results (findings), and builds the problem that users see for each fault.
 
 // Check is a kind of check. It is also the kind of the problem that the check finds.
 type Check problem.Kind
@@ -20,14 +20,14 @@ type Check problem.Kind
 const (
 	Validation  = Check(problem.NotReady)     // the agent's validate-all, and what goes with it
 	Files       = Check(problem.Files)        // the comparison of same-files
-	Stray       = Check(problem.Stray)        // whether a unit runs that should not; the detail of a fault lists the units
+	Stray       = Check(problem.Stray)        // whether a unit runs that should be stopped; Finding.Detail lists the units
 	Unmountable = Check(problem.Held)         // whether a file system could be unmounted
 	Versions    = Check(problem.Versions)     // whether the active node has the same software
-	Reachable   = Check(problem.Unanswered)   // whether a virtual IP of the Node answers the Peer
+	Reachable   = Check(problem.Unanswered)   // whether a virtual IP on Finding.Node answers probes from Finding.Peer
 	Duplicate   = Check(problem.Duplicate)    // whether another machine answers for a virtual IP
 	Certificate = Check(problem.Certificate)  // whether the certificates at a virtual IP are valid for long enough
-	Ports       = Check(problem.StandbyPorts) // whether the Peer would take the clients of a virtual IP
-	Watched     = Check(problem.Unwatched)    // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
+	Ports       = Check(problem.StandbyPorts) // whether the standby Finding.Peer would accept the clients of a virtual IP
+	Watched     = Check(problem.Unwatched)    // whether a unit has a monitor, and does more than group other units
 	LeftBehind  = Check(problem.LeftBehind)   // whether all data of a service would move with it
 	Enabled     = Check(problem.NotEnabled)   // whether the daemon starts at boot
 )
@@ -37,7 +37,7 @@ var checkTopics = map[Check]string{
 	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Unmountable: "its users", LeftBehind: "its data",
 }
 
-// ConcernsServing reports whether a check is about the present node of a virtual IP, and not about a failover.
+// ConcernsServing reports whether a check tests how a virtual IP serves clients now, as opposed to after a failover.
 func (c Check) ConcernsServing() bool { return c == Reachable || c == Duplicate || c == Certificate }
 
 // OfAddress reports whether a check is made by the node of a virtual IP.
@@ -72,12 +72,12 @@ const (
 	Unreached    Verdict = "unreached"    // a client port does not answer, but an outage is not certain
 	Unsynced     Verdict = "unsynced"     // a standby director gets no copy of the connection table
 	Expiring     Verdict = "expiring"     // a certificate is not valid for much longer
-	Twinned      Verdict = "twinned"      // a service has a directory for each host name
+	Twinned      Verdict = "twinned"      // a service keeps a separate data directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
 	Overdue      Verdict = "overdue"      // the check itself hangs, or has long had no result
-	Noted        Verdict = "noted"        // a guess, which opens no problem and bars nothing; the detail is shown as a note
+	Noted        Verdict = "noted"        // only a suspicion: it is shown as a note, and is no problem
 	NotChecked   Verdict = "not-checked"  // a standby cannot find out
-	Unanswered   Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
+	Unanswered   Verdict = "unanswered"   // this attempt gave no result, so the previous finding still holds
 )
 
 // Concludes reports whether a check has come to a result.
@@ -98,7 +98,7 @@ type Finding struct {
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.
 	Detail string
-	// Remedy and Command are those of a fault of the kind [LeftBehind], or of a virtual IP.
+	// Remedy and Command tell the user how to fix the fault. Only [LeftBehind] and the checks of a virtual IP set them.
 	Remedy, Command string `json:",omitempty"`
 }
 
@@ -180,7 +180,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = "The cluster would not notice a failure of " + f.Resource + " on " + f.Node
 		p.Command = "crm configure monitor " + f.Resource + " 10s"
 		p.Cause, p.Remedy = "It has no recurring monitor.", fmt.Sprintf("Add one with %q.", p.Command)
-		if f.Verdict == Faulty {
+		if f.Verdict == Faulty { // the unit only groups others, which Detail lists
 			p.Command = "crm configure edit " + f.Resource
 			p.Cause, p.Remedy = "Its unit only groups other units.", fmt.Sprintf("Use %s instead; see %q.", f.Detail, p.Command)
 		}
@@ -197,7 +197,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		if f.Upgrading != "" {
 			p.Remedy = "Finish the upgrade before you copy any files: " + f.Upgrading + "."
 		}
-	default:
+	default: // a failed validation
 		p.Summary = f.Node + " is not ready to take over " + f.Resource
 		p.Cause = "The resource agent reports on " + f.Node + ": " + p.Cause
 		if f.Verdict != Faulty {
@@ -221,9 +221,10 @@ func (c *Cluster) Catalog() catalog.Index { return catalog.NewIndex(c.s) }
 func (f Finding) ProblemTitled(title string) (problem.Problem, bool) {
 	p, faulty := f.Problem()
 	id := f.Resource
-	if f.Resource = title; !faulty || f.Resource == id {
+	if !faulty || title == id {
 		return p, faulty
 	}
+	f.Resource = title
 	titled, _ := f.Problem()
 	if titled.Summary != p.Summary {
 		p.Summary = titled.Summary

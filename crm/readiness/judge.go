@@ -13,8 +13,8 @@ import (
 	"systole/resources"
 )
 
-// This file decides whether a failed validate-all is a fault of the standby. It is not if it only lacks something that
-// a failover would bring along, such as a file system or an address that is on the active node now.
+// This file decides whether a failed validate-all is the standby's fault. It is no fault if the standby only lacks something that
+// a failover would bring along, such as a file system or an address that is now on the active node.
 
 // Machine is what the node that has validated knows about itself.
 type Machine struct {
@@ -57,7 +57,7 @@ func (c *Cluster) Judge(d Task, res resources.Result, m Machine) Finding {
 	return f.With(fault, message)
 }
 
-// Ran reports whether a result is the agent's own. It is not if the agent or a secret is missing.
+// Ran reports whether the agent was really executed. It was not if the agent, or a secret that it needs, is missing.
 func Ran(res resources.Result) bool {
 	return res.Status == resources.StatusDone || res.Status == resources.StatusTimeout
 }
@@ -70,7 +70,7 @@ type failure struct {
 	machine Machine
 }
 
-// mentions reports whether the agent's message has the address of another resource, or a path on its file system.
+// mentions reports whether the agent's error message contains the other resource's IP address, or a path on its file system.
 func (f failure) mentions(other *status.Resource) bool {
 	if isAddress(agentOf(other)) {
 		ip, _ := netip.ParseAddr(f.ev.Params(other.Index, f.task.node)["ip"])
@@ -87,25 +87,25 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 	switch {
 	case !Ran(f.result):
 		return false
-	case !f.machine.Native(agent) && f.result.Code == resources.ErrInstalled:
+	case !f.machine.Native(agent) && f.result.Code == resources.ErrInstalled: // a third-party agent misses a file
 		return !isNetwork(provider) && !slices.ContainsFunc(f.missing(), isProgram)
-	case !f.machine.Native(agent):
+	case !f.machine.Native(agent): // we cannot know what a third-party agent needs
 		return true
-	case agent.Type == "Filesystem": // its device may come from anything
+	case agent.Type == "Filesystem": // any non-network resource may provide the block device
 		return !isNetwork(provider)
-	case isAddress(provider) && f.task.Op.Params["nic"] != "": // an address makes no interface
+	case isAddress(provider) && f.task.Op.Params["nic"] != "": // adding an address never creates the missing interface
 		return false
 	case isNetwork(agent): // its interface or route may come from another resource
 		return isNetwork(provider) || IsUnit(provider) || !f.machine.Native(provider)
-	case f.machine.Native(provider) && !IsUnit(provider):
+	case f.machine.Native(provider) && !IsUnit(provider): // what our own agents provide is known; see mentions
 		return false
 	}
-	// Another agent may mount, generate or add anything.
+	// The prerequisite is a unit or a third-party agent, which may create any data file or add any address.
 	lacksData := slices.ContainsFunc(f.missing(), func(path string) bool { return !isProgram(path) })
 	return lacksData || len(addressesIn(f.result.Reason)) > 0
 }
 
-// paths returns where the paths in the message lead.
+// paths returns the paths in the agent's error message, with symbolic links resolved.
 func (f failure) paths() (all []string) {
 	for _, path := range pathsIn(f.result.Reason) {
 		all = append(all, f.machine.Resolve(path))

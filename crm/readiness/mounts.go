@@ -20,7 +20,7 @@ import (
 // This file finds the services that must not run without one of the cluster's file systems, because a mandatory order
 // or colocation ties them to it. It also lists the units that must not be running on a node.
 
-// Service is a unit or an init script, or another primitive that depends on a file system.
+// Service is a systemd unit, an init script, or any other primitive that depends on one of the cluster's file systems.
 type Service struct {
 	Probe  resources.Op // its monitor operation, to find out whether it runs
 	Mounts []Mount
@@ -36,9 +36,9 @@ type Mount struct {
 type Tie string
 
 const (
-	Ordered   Tie = "ordered"   // the file system starts first, but perhaps on another node
-	Colocated Tie = "colocated" // it is on the same node, but may start later
-	Stacked   Tie = "stacked"   // both, as in a group
+	Ordered   Tie = "ordered"   // the file system starts first, but possibly on another node
+	Colocated Tie = "colocated" // the file system is on the same node, but may start later
+	Stacked   Tie = "stacked"   // both ordered and colocated, as in a group
 )
 
 // Unit is the name of the service for systemd, which also makes units of init scripts; "" for an OCF agent.
@@ -96,7 +96,8 @@ func (c *Cluster) probedOn(n *status.Node) (all []*status.Resource) {
 	return all
 }
 
-// mountsOf returns those of the disks (resources that mount a file system) on which r depends.
+// mountsOf returns the file systems that r depends on. disks are all resources that mount one. If r has only an order or only a
+// colocation with a disk, that counts only if r is of a kind that keeps data in files.
 func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.Resource, graphs dependencies) (all []Mount) {
 	agent := agentOf(r)
 	if Mounts(agent) || risk.Of(agent) == risk.Address {
@@ -129,7 +130,7 @@ func unitPath(unit string) string {
 	return dir
 }
 
-// dependencies has the mandatory colocations (with), the mandatory orders of starts (after), and all orders (perhapsAfter).
+// dependencies has three graphs over primitives: mandatory colocations, mandatory start orders, and orders of any kind.
 type dependencies struct{ with, after, perhapsAfter graph }
 
 func (c *Cluster) readDependencies() dependencies {
@@ -217,7 +218,7 @@ func (c *Cluster) UnitsBefore(resource, node string) (units []string) {
 	return units
 }
 
-// StrayTasks returns a check of the kind [Stray] for each managed unit that the cluster does not run on a node.
+// StrayTasks returns a [Stray] check (is the unit really stopped?) for each managed unit that the cluster does not run on node.
 func (c *Cluster) StrayTasks(node string) (tasks []Task) {
 	n, known := c.s.Node(node)
 	if !known || !runsAgents(n) || n.Maintenance || c.s.Options.Maintenance {

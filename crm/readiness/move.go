@@ -43,10 +43,10 @@ func (m Move) Nodes() []string {
 
 // PredictMove simulates the CIB before and after a change. It returns a blocker if a service would then run nowhere.
 func PredictMove(before, after *cib.Element, now time.Time) (Move, []Blocker) {
-	was, is := settled(before, now), settled(after, now)
-	old, next := was.instances(), is.instances()
+	oldCluster, newCluster := settled(before, now), settled(after, now)
+	old, next := oldCluster.instances(), newCluster.instances()
 	m := Move{Starts: map[string][]string{}, Stops: map[string][]string{}}
-	served := map[string]bool{}
+	served := map[string]bool{} // by primitive: whether it runs, or is promoted, anywhere after the move
 	for at, r := range next {
 		served[at.resource] = served[at.resource] || serves(r)
 		if old[at] == nil || serves(r) && !serves(old[at]) {
@@ -65,10 +65,10 @@ func PredictMove(before, after *cib.Element, now time.Time) (Move, []Blocker) {
 	if lost == nil {
 		return m, nil
 	}
-	return m, []Blocker{was.outage(lost, is)}
+	return m, []Blocker{oldCluster.outage(lost, newCluster)}
 }
 
-// maxTransitions is enough for a stack of promotable clones.
+// maxTransitions limits the simulation. It is enough for several promotable clones that depend on each other.
 const maxTransitions = 10
 
 // settled returns the cluster as it will be when the scheduler has nothing left to do.
@@ -93,8 +93,9 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 
 func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
-// outage returns the blocker for primitives that would run nowhere. It is fatal unless the stop is evidently intended (they can
-// run only on their node, or all their nodes are put in standby), or an agent may still offer another node for a promotion.
+// outage returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if the
+// stop is evidently intended: no other node may run them, or the user has put all their nodes in standby. It is not fatal either
+// if another node is available for a promotion, because the agent may yet give that node a promotion score.
 func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
 	var names, reasons []string
 	var absent []*status.Node // the nodes that they leave, and those that cannot take over
@@ -124,7 +125,7 @@ func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
 	return o
 }
 
-// notPutInStandby reports whether a node lacks the standby attribute, even if a failure has put it in standby.
+// notPutInStandby reports whether the user has not put the node in standby. A standby caused by on-fail=standby does not count.
 func notPutInStandby(n *status.Node) bool { return !cib.True(n.Attributes["standby"]) }
 
 func list(words []string) string { return strings.Join(lists.SortedSet(words), ", ") }
@@ -180,7 +181,7 @@ type Database struct {
 	Replicas []string
 }
 
-// Database finds one by the id of its primitive or of its clone.
+// Database returns the database whose primitive or clone has the given id, with the parameters that it has on node.
 func (c *Cluster) Database(id, node string) (d Database, found bool) {
 	n, known := c.s.Node(node)
 	if !known {

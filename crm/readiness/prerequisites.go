@@ -10,7 +10,7 @@ import (
 // This file finds the prerequisites of a resource: what would be running before its start, but is missing when a
 // standby validates it. Even an optional constraint makes a prerequisite, so that no false fault is reported.
 
-// absentOn returns the primitives that are not fully there on a node: no instance runs there, or none of a promotable clone is promoted.
+// absentOn returns the primitives that do not run on node n. A promotable clone counts as absent unless it is promoted there.
 func (c *Cluster) absentOn(n status.NodeID) (all []*status.Resource) {
 	covered := map[string]bool{}
 	for _, i := range c.s.Nodes[n].Active {
@@ -29,7 +29,7 @@ func (c *Cluster) absentOn(n status.NodeID) (all []*status.Resource) {
 	return all
 }
 
-// prerequisites returns the ids of the primitives that one is ordered after or colocated with, directly or not.
+// prerequisites returns the IDs of the primitives that the primitive id is ordered after or colocated with, transitively.
 func (c *Cluster) prerequisites(id string) map[string]bool {
 	if c.needs == nil {
 		c.readNeeds()
@@ -45,7 +45,7 @@ func (c *Cluster) SortByStart(ids []string) {
 	slices.SortStableFunc(ids, func(a, b string) int { return len(c.prerequisites(a)) - len(c.prerequisites(b)) })
 }
 
-// graph leads from a primitive to those that it depends on.
+// graph maps the ID of a primitive to the IDs of the primitives that it directly depends on.
 type graph map[string][]string
 
 // from returns all that a primitive depends on, directly or not.

@@ -78,7 +78,7 @@ func Mounts(agent resources.AgentID) bool {
 	return agent.Type == "Filesystem" || IsUnit(agent) && path.Ext(agent.Type) == ".mount"
 }
 
-// MountPoint is where such an agent mounts it; "" if that is no absolute path.
+// MountPoint returns the directory on which a Filesystem agent or a mount unit mounts; "" if that is not an absolute path.
 func MountPoint(agent resources.AgentID, params map[string]string) string {
 	dir := params["directory"]
 	if IsUnit(agent) {

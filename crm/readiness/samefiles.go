@@ -14,17 +14,17 @@ import (
 	"systole/resources/servers"
 )
 
-// This file works out which files must be alike on all nodes of a resource: those in its meta attribute same-files, and
-// the configuration files of well-known agents. It also matches the shell patterns in such lists.
+// This file works out which files must be identical on all nodes that may run a resource: the files in its meta attribute
+// same-files, and the configuration files of well-known agents. It also matches the shell patterns in such lists.
 
 // SameFiles is the meta attribute that lists the files which must be alike on all nodes of a resource.
 const SameFiles = "same-files"
 
 // Setting is a value of [SameFiles].
 type Setting struct {
-	// Paths must be alike. Except may differ, whichever resource names them.
+	// Paths must be identical on all nodes. The paths in Except may differ, even if another resource lists them.
 	Paths, Except []string
-	// Only switches off the comparison of the files that agents and units name.
+	// Only restricts the comparison to Paths, leaving out the files that are derived from the agent or the systemd unit.
 	Only bool
 }
 
@@ -48,7 +48,7 @@ func ReadSetting(value string) (s Setting) {
 func (c *Cluster) Exceptions() (patterns []string) {
 	for i := range c.s.Resources {
 		for _, text := range ReadSetting(c.s.Resources[i].Meta[SameFiles]).Except {
-			if pattern, err := ParsePattern(text); err == nil && !slices.Contains(patterns, pattern) { // the commit has warned of an error
+			if pattern, err := ParsePattern(text); err == nil && !slices.Contains(patterns, pattern) { // skip invalid patterns
 				patterns = append(patterns, pattern)
 			}
 		}
@@ -56,7 +56,7 @@ func (c *Cluster) Exceptions() (patterns []string) {
 	return patterns
 }
 
-// FileList is the same-files attribute of one primitive, group or clone, and the files that a primitive's agent names.
+// FileList is the set of files to compare for one primitive, group or clone: same-files plus the agent's configuration files.
 type FileList struct {
 	Resource string
 	Patterns []string
@@ -92,7 +92,7 @@ func (c *Cluster) FileLists() (lists []FileList) {
 	return lists
 }
 
-// nodesAlike returns the nodes that may run r and, if r stands in for another resource, the nodes of that one too.
+// nodesAlike returns the nodes that may run r. If r has the parameter [resources.InPlaceOf], it adds the named resource's nodes.
 func (c *Cluster) nodesAlike(r *status.Resource) []string {
 	nodes := c.nodesFor(r)
 	original := c.ev.Params(r.Index, status.NoNode)[resources.InPlaceOf]
@@ -110,7 +110,8 @@ func webDirs(agent resources.AgentID) []string {
 	return nil
 }
 
-// namedFiles returns the configuration files of a primitive, if they are the same on all its nodes and same-files omits them.
+// namedFiles returns the configuration files that r's agent reads, without those that same-files lists already. It returns nil if
+// the paths depend on the node, as they can with per-node parameters.
 func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	listed := c.listsAround(r)
 	if listed.Only || c.s.Bundled(r.Index) {
@@ -118,11 +119,11 @@ func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	}
 	for i, name := range c.nodesFor(r) {
 		n, _ := c.s.Node(name)
-		there := c.filesOn(r, n.Index)
-		if there == nil || i > 0 && !slices.Equal(there, paths) {
+		onNode := c.filesOn(r, n.Index)
+		if onNode == nil || i > 0 && !slices.Equal(onNode, paths) {
 			return nil
 		}
-		paths = there
+		paths = onNode
 	}
 	return slices.DeleteFunc(slices.Clone(paths), func(name string) bool {
 		_, err := ParsePattern(name)
@@ -140,7 +141,8 @@ func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
 	return all
 }
 
-// hasOneConfiguration reports whether all nodes should have the same configuration. Clones often differ, as in a server ID.
+// hasOneConfiguration reports whether r's configuration should be identical on all nodes. The instances of a clone often differ,
+// for example in a server ID, so a clone counts only if it is a unit behind a virtual IP.
 func (c *Cluster) hasOneConfiguration(r *status.Resource) bool {
 	return !c.cloned(r) || c.servedFrom(r) != ""
 }
@@ -171,7 +173,7 @@ func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
 	return catalog.UnitFiles(agent)
 }
 
-// fileOr returns a server's usual configuration, unless its resource names a file elsewhere.
+// fileOr returns file if it is set and lies outside the usual configuration paths, and otherwise the usual paths.
 func fileOr(file string, usual ...string) []string {
 	if file == "" || Within(path.Clean(file), usual...) {
 		return usual
@@ -222,7 +224,7 @@ func Covers(patterns []string, name string) bool {
 	})
 }
 
-// overlap reports whether two split paths match in all components of the shorter. Either may have patterns.
+// overlap reports whether one split path is a prefix of the other. The components of both may be shell patterns.
 func overlap(a, b []string) bool {
 	for i := range min(len(a), len(b)) {
 		forward, _ := path.Match(a[i], b[i])

@@ -18,13 +18,13 @@ type Task struct {
 	Key
 	// Op is the validate-all of a check of the kind [Validation].
 	Op resources.Op
-	// Peer is the node with which a [Files] check compares the Patterns. For a validation it is the resource's active node.
+	// Peer is the node with which a [Files] check compares the Patterns. In a validation, Peer is the resource's active node.
 	Peer     string
 	Patterns []string
 	Units    []string // as in [FileList]
-	// Runs reports that the resource already runs on this node. Peer is then where it is promoted or has its virtual IP, or "".
+	// Runs is true if the resource already runs on this node. Peer is then the node with its primary or its virtual IP, or "".
 	Runs bool
-	// Targets are the nodes that a fence device is asked about, in place of a validate-all.
+	// Targets is set only for a fence device. The check then asks the device for the power state of these nodes.
 	Targets []string
 
 	node status.NodeID
@@ -39,7 +39,7 @@ func (c *Cluster) Tasks(node string) []Task {
 	return slices.Concat(c.comparisons(n), c.validations(n), c.restartValidations(n))
 }
 
-// ComparesUsage reports whether a validation is that of a server which works on another node.
+// ComparesUsage reports whether the task must also compare the files and programs of a server with those on its active node.
 func (d Task) ComparesUsage() bool {
 	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
 }
@@ -62,7 +62,8 @@ func (c *Cluster) Validation(w Workload) Task {
 	return Task{Key: Key{Validation, w.Resource}, Op: w.Op, Runs: w.Runs, node: n.Index}
 }
 
-// comparisons returns a [Files] check for each file list. The peer is the list's first node before this one, preferably online.
+// comparisons returns a [Files] check for each file list that applies to the node here. It compares with the first node that
+// precedes here in the list, preferring an online one, so that a failover does not change which nodes are compared.
 func (c *Cluster) comparisons(here *status.Node) (tasks []Task) {
 	for _, l := range c.FileLists() {
 		position := slices.Index(l.Nodes, here.Name)
@@ -103,8 +104,8 @@ func (c *Cluster) validations(here *status.Node) (tasks []Task) {
 	return tasks
 }
 
-// restartValidations returns checks for what runs here already, but might fail its next start or promotion: units, and
-// backup directors.
+// restartValidations returns checks for resources that already run here but might fail their next start or promotion, for example
+// after a bad edit of their configuration. It covers systemd units, and LVS directors that are not promoted.
 func (c *Cluster) restartValidations(here *status.Node) (tasks []Task) {
 	covered := map[string]bool{}
 	for _, i := range here.Active {

@@ -39,9 +39,9 @@ type VirtualIP struct {
 	Address        netip.Addr
 	// Ports is nil unless the configuration lists them.
 	Ports []uint16
-	// Behind are the primitives that it depends on, or that depend on it.
+	// Behind has the IDs of the primitives that are tied to the address by a group, order or colocation, in either direction.
 	Behind []string
-	// Partial reports that one of those is not running, or is unmanaged, so that a port may be closed on purpose.
+	// Partial is true if the address or a primitive behind it is not running normally. A port may then be closed on purpose.
 	Partial bool
 }
 
@@ -77,9 +77,9 @@ func (c *Cluster) VirtualIPs() []VirtualIP {
 
 func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
 	f := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
-	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned of an error
+	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // an invalid value was reported when it was configured
 	f.Partial = isChanging(r)
-	works := map[string]bool{}
+	works := map[string]bool{} // by primitive: whether at least one instance is managed and runs normally
 	for i := range c.s.Resources {
 		other := &c.s.Resources[i]
 		if other.Kind == model.Primitive && c.related(r.BaseID, other.BaseID) {

@@ -21,20 +21,20 @@ type Workload struct {
 	// Op is its validate-all there.
 	resources.Op
 	Server servers.Server
-	// Config are the files that its agent names. Listed are those of same-files, also of its group or clone.
+	// Config are the configuration files that its agent reads. Listed are the paths in same-files of it, its group or its clone.
 	Config, Listed []string
-	// ForeignStorage reports that a prerequisite may mount something in a place that the cluster does not know.
+	// ForeignStorage is true if it depends on ZFS or an unknown agent, which may mount something at a path that we do not know.
 	ForeignStorage bool
 	Runs, Managed  bool // whether it runs on that node now, and whether the cluster manages it there
 }
 
-// IsServer reports whether an agent runs programs of its own, and not just a kernel's feature or a check.
+// IsServer reports whether an agent runs server processes, as opposed to setting up an address or a mount, or running a check.
 func IsServer(agent resources.AgentID) bool {
 	isUnit := knownToSystemd(agent) && !Mounts(agent)
 	return isUnit || risk.Server(agent).Title != ""
 }
 
-// IsSite reports whether an agent watches a web application, whose code another resource runs.
+// IsSite reports whether an agent only monitors a web application, such as WordPress, that another resource's server runs.
 func IsSite(agent resources.AgentID) bool {
 	return agent.Provider == "systole" && catalog.WatchesWebApp(agent)
 }

@@ -10,8 +10,8 @@ import (
 	"systole/crm/readiness/leftbehind"
 )
 
-// This file classifies accounts as daemons, persons or administrators. It parses /etc/passwd itself, because package
-// os/user would read the file again for each account.
+// This file classifies accounts as system accounts (daemons), human users (persons) or administrators. It parses /etc/passwd
+// itself, because package os/user would read the file again for each account.
 
 // accounts are the local users.
 type accounts struct {
@@ -24,7 +24,7 @@ type accounts struct {
 
 type passwdEntry struct{ name, home string }
 
-// The UIDs of persons (login.defs(5)). Those of a directory service come after nobody's.
+// Human users have the UIDs firstPerson to lastPerson (login.defs(5)) or, if they come from LDAP or the like, above nobody.
 const firstPerson, lastPerson, nobody = 1000, 60000, 65534
 
 var (
@@ -47,7 +47,7 @@ func parseAccounts(passwd, group string) *accounts {
 		classified: map[leftbehind.UID]leftbehind.Account{},
 	}
 	for line := range strings.Lines(passwd) {
-		if f := strings.Split(line, ":"); len(f) == 7 {
+		if f := strings.Split(line, ":"); len(f) == 7 { // name:password:UID:GID:comment:home:shell
 			if id, ok := a.lookUp(f[2]); ok {
 				a.ids[f[0]] = id
 				a.entries[id] = passwdEntry{f[0], path.Join("/", f[5])}
@@ -55,7 +55,7 @@ func parseAccounts(passwd, group string) *accounts {
 		}
 	}
 	for line := range strings.Lines(group) {
-		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) == 4 && slices.Contains(sudoGroups, f[0]) {
+		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) == 4 && slices.Contains(sudoGroups, f[0]) { // name:x:GID:members
 			a.sudoers = append(a.sudoers, strings.FieldsFunc(f[3], func(r rune) bool { return r == ',' })...)
 		}
 	}

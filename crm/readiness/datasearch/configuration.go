@@ -13,10 +13,10 @@ import (
 	"systole/resources/servers"
 )
 
-// This file chooses the scripts and configuration files of a unit that may name its data, also on the service's own storage.
+// This file reads the scripts and configuration files of a unit, to find the paths at which the unit may keep data.
 
-// readConfiguration adds to mentions the paths and accounts in the given files, in the service's directories in /etc, and
-// in what is named there after a unit or an account. Unlike in package usage, scripts and unused copies count.
+// readConfiguration adds to mentions the paths and accounts that occur in files, in the service's listed directories below /etc,
+// and in /etc/NAME and /etc/NAME.conf for each of names. Unlike package usage, it also reads scripts and unused copies.
 func (m *machine) readConfiguration(mentions *leftbehind.Mentions, v Service, files, names []string) {
 	trees := slices.DeleteFunc(slices.Clone(v.Listed), func(dir string) bool { return !readiness.Within(dir, "/etc") })
 	for _, name := range names {
@@ -66,7 +66,7 @@ func (m *machine) hasPAMFile(unit string) bool {
 	return slices.ContainsFunc(leftbehind.PathsNamedAfter(unit, "/etc/pam.d", "/usr/lib/pam.d"), m.exists)
 }
 
-// declaredState returns the state directories in the unit files. systemd itself forgets a unit that has stopped.
+// declaredState returns the StateDirectory= paths of all units. It parses the unit files, as systemd unloads stopped units.
 func (m *machine) declaredState() []string {
 	const maxUnitFiles = 5000
 	var dirs []string

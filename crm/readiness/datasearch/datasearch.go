@@ -30,9 +30,9 @@ const childTimeout = 15 * time.Second
 // Service is what to search for.
 type Service struct {
 	Units []string `json:"units"`
-	// Listed are the directories that move with it.
+	// Listed are the directories that fail over with the service.
 	Listed []string `json:"listed"`
-	// Except are patterns, in addition to those of the cluster.
+	// Except has patterns of files that may stay behind, in addition to the cluster's same-files exceptions.
 	Except []string `json:"except,omitempty"`
 }
 
@@ -50,7 +50,7 @@ type Searcher struct {
 type request struct {
 	Node     string
 	Services []Service
-	// Known are the findings of earlier searches, which hold while their files exist.
+	// Known are the findings of earlier searches. Each stays valid for as long as its file exists.
 	Known leftbehind.Report
 	// Peers are the names of the other machines.
 	Peers               []string
@@ -59,7 +59,7 @@ type request struct {
 	RootOnly bool
 }
 
-// Search returns a report for each service. It includes the traces in the records of the peers.
+// Search returns a report for each service. It adds the traces (files left behind) that the peers have found on their disks.
 func (s *Searcher) Search(ctx context.Context, services []Service, peers []Record) ([]leftbehind.Report, error) {
 	c := readiness.Read(s.CIB().Root(), time.Now())
 	o := request{

@@ -12,10 +12,10 @@ import (
 
 // This file finds data that a service stores under the host name, in the directories that fail over.
 
-// maxStoredEntries reaches the upper levels of a directory, where a server divides its data by host.
+// maxStoredEntries bounds the search in one listed directory. It covers the upper levels, where per-host directories are.
 const maxStoredEntries = 4000
 
-// findHostNamed adds to the report the directories with this host's name, and their twins with a peer's name.
+// findHostNamed reports the directories named after this host, such as rabbit@a, and their twins named after a peer (rabbit@b).
 func (m *machine) findHostNamed(s *target) {
 	own := leftbehind.Spellings(m.hostname)
 	peers := slices.DeleteFunc(leftbehind.Spellings(m.Peers...), func(name string) bool {
@@ -48,7 +48,8 @@ func (m *machine) findHostNamed(s *target) {
 	}
 }
 
-// addTwin reports two directories as twins, unless the service uses both, as one that keeps data about each machine does.
+// addTwin reports own and other as twins if the service uses only own. A service that uses both, such as a monitoring server with
+// a directory for each machine, is fine.
 func (m *machine) addTwin(s *target, own, other string) {
 	twin := leftbehind.Twin{min(own, other), max(own, other)}
 	if !m.worksIn(s, other) && (m.worksIn(s, own) || slices.Contains(m.Known.Twins, twin)) {

@@ -13,19 +13,19 @@ import (
 	"systole/crm/readiness/samefiles"
 )
 
-// This file is the child's access to the file systems: which of them may be searched, and bounded ways to read them.
+// This file decides which file systems the search process may enter, and has functions that read them within limits.
 
 type machine struct {
 	request
-	// root is put before each path. Only tests have one.
+	// root is a prefix for all paths. It is empty except in tests.
 	root     string
 	hostname string
 	accounts *accounts
 	// disks are the mount points of local file systems; excluded are all others, which the walk never enters.
 	disks, excluded []string
-	// storage are the mount points at which storage that moves is mounted now.
+	// sharedMounts are the current mount points of the devices that fail over.
 	storage []string
-	// aliases are the other paths to the files of each listed directory.
+	// aliases maps each directory that fails over to other paths with the same files, such as the source of a bind mount.
 	aliases map[string][]string
 }
 
@@ -38,7 +38,7 @@ func openMachine(o request) (*machine, error) {
 		return nil, err
 	}
 	m := &machine{request: o, excluded: slices.Clone(o.MountPoints)}
-	moving := map[string]bool{} // by device
+	moving := map[string]bool{} // by device: whether the cluster mounts its root directory, so that it fails over
 	for _, mount := range mounted {
 		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(o.MountPoints, mount.Point)
 	}
@@ -60,7 +60,7 @@ func openMachine(o request) (*machine, error) {
 	if m.aliases, err = footprint.Aliases(listed); err != nil {
 		return nil, err
 	}
-	for _, dir := range o.MountPoints { // the way there may have a link
+	for _, dir := range o.MountPoints { // also exclude each path with its symbolic links resolved
 		if real, ok := m.resolve(filepath.Dir(dir)); ok {
 			m.excluded = append(m.excluded, filepath.Join(real, filepath.Base(dir)))
 		}
@@ -95,7 +95,7 @@ func (m *machine) exists(name string) bool {
 	return exists
 }
 
-// list returns at most some entries of a directory. It ignores errors, because services remove theirs at any time.
+// list returns up to limit entries of a directory. It ignores errors, because services may remove directories at any time.
 func (m *machine) list(dir string, most int) []fs.DirEntry {
 	f, err := os.OpenFile(m.root+dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
@@ -106,7 +106,7 @@ func (m *machine) list(dir string, most int) []fs.DirEntry {
 	return entries
 }
 
-// descend visits a tree level by level, until it has seen a number of entries. visit returns the names to enter.
+// descend walks a tree breadth first until it has seen limit entries. visit returns the subdirectories to enter.
 func (m *machine) descend(top string, most int, visit func(dir string, entries []fs.DirEntry) []string) {
 	share := most / 4 // so that one large directory leaves something for the others
 	for queue := []string{top}; len(queue) > 0 && most > 0; queue = queue[1:] {
@@ -120,7 +120,7 @@ func (m *machine) descend(top string, most int, visit func(dir string, entries [
 	}
 }
 
-// pathsIn returns the paths in the upper levels of a tree, about as many as most.
+// pathsIn returns about limit paths from the upper levels of a tree.
 func (m *machine) pathsIn(tree string, most int) (paths []string) {
 	m.descend(tree, most, func(dir string, entries []fs.DirEntry) []string {
 		for _, e := range entries {

@@ -25,7 +25,7 @@ func (s *Searcher) readRecord() (known leftbehind.Report) {
 	return known
 }
 
-// Add stores traces and removes none. It is for the plan of a template, which may never be applied.
+// Add stores traces without removing any. It is used when a template only shows its plan, which may never be applied.
 func (s *Searcher) Add(traces []leftbehind.Trace) error {
 	return s.Store(Service{}, leftbehind.Report{Traces: traces})
 }
@@ -35,7 +35,7 @@ func (s *Searcher) Store(v Service, found leftbehind.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.readRecord()
-	before, _ := json.Marshal(known) // it has only texts
+	before, _ := json.Marshal(known) // cannot fail for strings
 	local := slices.DeleteFunc(slices.Clone(found.Traces), func(t leftbehind.Trace) bool { return t.Node != s.Node })
 	known.Traces = replaced(known.Traces, v.hasTrace, local)
 	known.Twins = replaced(known.Twins, v.hasTwin, found.Twins)
@@ -46,7 +46,7 @@ func (s *Searcher) Store(v Service, found leftbehind.Report) error {
 	return renameio.WriteFile(filepath.Join(s.Dir, recordFile), after, 0o600)
 }
 
-// replaced replaces the concerned elements of all with current. It keeps the order, so that an unchanged record stays equal.
+// replaced returns all with the elements that match concerned replaced by current. It keeps the order, to avoid needless writes.
 func replaced[T comparable](all []T, concerned func(T) bool, current []T) []T {
 	all = slices.DeleteFunc(all, func(old T) bool { return concerned(old) && !slices.Contains(current, old) })
 	for _, one := range current {
@@ -69,7 +69,7 @@ func (v Service) leftBehind(traces []leftbehind.Trace, except []string) []leftbe
 
 // Record is what one machine has stored, as it sends it to the others.
 type Record struct {
-	// Names are those of its node and its host.
+	// Names are the machine's node name and host name.
 	Names []string `json:"names"`
 	leftbehind.Report
 }

@@ -8,7 +8,7 @@ import (
 	"systole/crm/readiness/leftbehind"
 )
 
-// This file runs one search: it judges files for each service, and records a trace for each directory with data.
+// This file runs one search. For each local directory in which a service keeps data, it records one file as proof: a trace.
 
 // maxTraces bounds the report of one service.
 const maxTraces = 32
@@ -17,7 +17,7 @@ const maxTraces = 32
 type target struct {
 	Service
 	writers []leftbehind.Writer
-	// declared are the state directories of its units.
+	// declared has a trace for each StateDirectory= of the service's units.
 	declared []leftbehind.Trace
 	report   leftbehind.Report
 }
@@ -100,8 +100,8 @@ func (m *machine) addTrace(list *[]leftbehind.Trace, s *target, w leftbehind.Wri
 	*list = append(*list, t)
 }
 
-// isAlias reports whether f is a file of a listed directory under another path, such as the source of a bind mount.
-// Once the shared storage covers that directory, a file that changes at the other path is no longer the one that moves.
+// isAlias reports whether f is a file of a listed directory, seen under another path such as the source of a bind mount. That no
+// longer holds if shared storage is mounted over the listed directory and the service still changes f: f then stays behind.
 func (m *machine) isAlias(s *target, f leftbehind.File) bool {
 	return slices.ContainsFunc(s.Listed, func(dir string) bool {
 		hasDiverged := readiness.Within(dir, m.storage...) && s.changedInThisRun(f)
@@ -130,7 +130,7 @@ func (s *target) isUnreported(name string) bool {
 	return !isAnswered && hasRoomFor(s.report.Traces, name)
 }
 
-// hasRoomFor reports whether a list is below its limit, and does not cover a path yet.
+// hasRoomFor reports whether a trace for the file name may be added: list is not full, and no trace in it covers that file.
 func hasRoomFor(list []leftbehind.Trace, name string) bool {
 	return len(list) < maxTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
 		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)

@@ -17,14 +17,15 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file collects the evidence about units: from systemd, from their processes and from their configuration.
+// This file collects facts about systemd units from systemd, their processes and their configuration. A neighbour is a running
+// unit of another service; its facts serve to rule out files that the neighbour has written.
 
 const (
-	// How many processes of a unit are read in full. Those of a server's workers are much alike.
+	// How many processes to inspect for a searched unit, and for a neighbour. A server's workers are much alike.
 	ownProcesses, neighbourProcesses = 64, 3
 	// settleTime is how long a unit may run as root alone before it starts the workers that have its own account.
 	settleTime = 10 * time.Second
-	// journalTimeout bounds all questions to a large journal.
+	// journalTimeout bounds all journal queries of one search together, because a large journal is slow.
 	journalTimeout = 3 * time.Second
 	// clockTick is how far the time of a file may lag behind systemd's clock.
 	clockTick = 10 * time.Millisecond
@@ -134,7 +135,7 @@ func (m *machine) describeUnit(v Service, d systemd.Definition, activity footpri
 	return u
 }
 
-// namesOf returns the name of a unit, and those of the daemons' accounts that it runs as.
+// namesOf returns the names that the unit's directories may have: the unit's own, and those of the system accounts it runs as.
 func (m *machine) namesOf(unit string, u leftbehind.Unit) []string {
 	names := []string{unit}
 	for _, id := range u.RunsAs {
@@ -184,7 +185,7 @@ func (m *machine) places(paths []string) (places []string) {
 	return lists.SortedSet(places)
 }
 
-// servedAccounts are the accounts that a configuration names, and the persons who have files in a service's directories.
+// servedAccounts returns the accounts that a server may act for: the named ones, and human users who own files in v.Listed.
 func (m *machine) servedAccounts(v Service, named []string) (ids []leftbehind.UID) {
 	const maxSampled = 2000
 	for _, name := range named {

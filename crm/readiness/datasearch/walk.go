@@ -19,13 +19,13 @@ const (
 	// A walk ends at the first of these limits.
 	maxEntries  = 100_000
 	walkTimeout = 3 * time.Second
-	// Of one directory, so many names are read, and so many files are judged.
+	// In one directory, at most maxNames entries are read, and at most maxFiles files are judged.
 	maxNames, maxFiles = 10_000, 1000
 	// ranks is the number of priority levels. A directory of rank n+1 is half as likely to have data as one of rank n.
 	ranks = 48
 )
 
-// programTrees belong to the packages. Only the places in them that a unit owns are searched.
+// programTrees belong to the package manager. In them, only paths that a unit names and root does not own are searched.
 var programTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64"}
 
 // walker is the state of one walk, which always reads next a directory of the lowest rank.
@@ -36,7 +36,7 @@ type walker struct {
 	queues  [ranks][]string // directories to read, by rank
 	queued  map[string]bool
 	left    int // entries that may still be read
-	// sampled reports that a directory in use was too large to read in full.
+	// incomplete is true if a directory that may have new data was too large to read in full.
 	sampled bool
 }
 
@@ -98,7 +98,8 @@ func (w *walker) enqueue(dir string, rank int) {
 	}
 }
 
-// read judges the files of a directory and queues its subdirectories. The more there are, the later their turn comes.
+// read judges the files of a directory and queues its subdirectories. The more subdirectories there are, the higher their rank,
+// so that one huge tree does not delay the rest of the walk.
 func (w *walker) read(dir string, rank int) {
 	if !slices.ContainsFunc(w.targets, func(s *target) bool { return s.isUnreported(dir) }) {
 		return
@@ -107,7 +108,7 @@ func (w *walker) read(dir string, rank int) {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "CACHEDIR.TAG" }) {
 		return
 	}
-	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
+	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] }) // so later searches see other parts
 	below := subdirectories(entries)
 	lower := rank + int(math.Ceil(math.Log2(float64(len(below)+1))))
 	parent, _ := w.stat(dir)
@@ -118,7 +119,8 @@ func (w *walker) read(dir string, rank int) {
 		case e.IsDir() && w.isLocal(name):
 			w.enqueue(name, w.rankOf(name, parent, lower))
 		case e.Type().IsRegular():
-			if files++; files <= maxFiles {
+			files++
+			if files <= maxFiles {
 				w.judgeFile(name)
 			}
 		}
@@ -128,7 +130,7 @@ func (w *walker) read(dir string, rank int) {
 	w.sampled = w.sampled || files > maxFiles && hasNewFiles || len(entries) == maxNames
 }
 
-// rankOf returns a subdirectory's rank. It is better than usual where a unit's own files begin, or more accounts may write.
+// rankOf returns a subdirectory's rank. It is read earlier if, unlike its parent, it is the unit's or is writable by others.
 func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
 	dir, _ := w.stat(name)
 	isOurs := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.Uses(dir.Owner) })

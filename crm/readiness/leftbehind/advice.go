@@ -10,8 +10,8 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file words the findings, and the commands that make data fail over or exempt it. A service's users choose the
-// names of files, and root pastes these commands into a shell, so only plain names may get into them.
+// This file writes the messages about data that would not fail over, and the commands that fix that. The users of a service
+// choose the file names, and root pastes these commands into a shell, so the commands must have no special characters.
 
 var (
 	shellSpecial = regexp.MustCompile(`[^\w/.+@-]`)
@@ -24,7 +24,7 @@ func IsPlain(name string) bool { return !shellSpecial.MatchString(name) }
 // FixName is the remedy for data under the host name.
 const FixName = `configure a name that is the same on all machines ("Data under the host name" in docs/service.md)`
 
-// Listable returns the traces whose directories can be given to the template's dirs= variable.
+// Listable returns the traces (files found on a local disk) whose directories can be put in the template's dirs= variable.
 func Listable(traces []Trace) []Trace {
 	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Dir == "" || unlistable.MatchString(t.Dir) })
 }
@@ -55,7 +55,7 @@ func withPatterns(patterns, paths []string) []string {
 func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 	f := readiness.Finding{Key: v.Key(), Node: node}
 	switch {
-	case len(r.Twins) > 0:
+	case len(r.Twins) > 0: // the service has a separate data directory for each host name
 		var dirs []string
 		for _, twin := range r.Twins {
 			dirs = append(dirs, twin[:]...)
@@ -63,7 +63,7 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
 			"directories. If each machine needs its own, %s.", FixName, exceptRemedy(v, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
-	case len(r.Traces) > 0:
+	case len(r.Traces) > 0: // the service has certainly written to a local disk
 		f.Remedy, f.Command = addRemedy(v, node, r.Traces)
 		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", exceptRemedy(v, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
@@ -78,13 +78,14 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 	return f.With(readiness.Passed, "")
 }
 
-// Guessed is the note for files that only their owner ties to a service.
+// Guessed returns the note about files whose only link to the service is that its user owns them.
 func Guessed(service string, guesses []Trace) string {
 	return fmt.Sprintf("the user of %s owns new files in %s, which would not fail over; that matters only if %[1]s needs them",
 		service, Describe(guesses))
 }
 
-// addRemedy describes how to make the data fail over. It starts on a node that has the data, as an update copies from the active one.
+// addRemedy describes how to make the data fail over. The command must run on the node that has the data, with the service active
+// there, because the template copies from the active node.
 func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
 	source := traces[0].Node
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })

@@ -12,7 +12,7 @@ import (
 // HostNamed is the name of such a directory, split around the host name.
 type HostNamed struct{ before, host, after string }
 
-// maxSeriesName is the length of the names in a series of directories, such as a to z or 00 to ff.
+// maxSeriesName is the longest name that may belong to a series of directories, such as a to z or 00 to ff.
 const maxSeriesName = 2
 
 // Spellings returns host names as programs use them: with or without the domain, in either case, and as identifiers.
@@ -34,7 +34,7 @@ func Spellings(hosts ...string) (all []string) {
 
 var underscores = strings.NewReplacer("-", "_", ".", "_")
 
-// NamedAfter finds the first of some host names that is a word of a directory's name.
+// NamedAfter reports whether the directory name contains one of hosts as a whole word, and splits it around the first match.
 func NamedAfter(name string, hosts []string) (HostNamed, bool) {
 	inWord := func(i int) bool {
 		return i >= 0 && i < len(name) && unicode.In(rune(name[i]), unicode.Letter, unicode.Digit)
@@ -52,7 +52,8 @@ func NamedAfter(name string, hosts []string) (HostNamed, bool) {
 // On is the name that the directory would have on another machine.
 func (h HostNamed) On(host string) string { return h.before + host + h.after }
 
-// IsOneOfSeries reports whether the name only happens to be a host's, as in directories a to z. peers are the other nodes.
+// IsOneOfSeries reports whether the name matches the host's only by chance, as directory "a" among siblings "a" to "z" does on
+// host "a". peers are the host names of the other nodes.
 func (h HostNamed) IsOneOfSeries(siblings, peers []string) bool {
 	return len(h.host) <= maxSeriesName && slices.ContainsFunc(siblings, func(name string) bool {
 		index := strings.TrimSuffix(strings.TrimPrefix(name, h.before), h.after)

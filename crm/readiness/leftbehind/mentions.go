@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// This file finds places and accounts in a configuration or on a command line, whatever its syntax is.
+// This file extracts paths and account names from a configuration file or a command line, without knowing its syntax.
 
 // Mentions are the words of a configuration that may be paths or accounts. None of them need exist.
 type Mentions struct {
@@ -15,7 +15,7 @@ type Mentions struct {
 	Accounts  []string
 }
 
-// variables are the characters that begin the part of a path that a server fills in.
+// variables are the characters that begin a placeholder or a wildcard in a path, as in /var/mail/%u.
 const variables = "%$*?["
 
 var (
@@ -24,7 +24,7 @@ var (
 	accountKey = regexp.MustCompile(`(?i)(^|[_-])(user|uid|owner)$`)
 )
 
-// Add collects the mentions in the words of one text, which must have no comments. A word's predecessor is its key.
+// Add collects the mentions in the words of one text without comments. The word before a value is taken as its key: "user bob".
 func (m *Mentions) Add(words []string) {
 	key := ""
 	for _, word := range words {

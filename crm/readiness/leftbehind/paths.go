@@ -9,7 +9,7 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file classifies paths by name, following the Filesystem Hierarchy Standard and custom: data, scratch or code.
+// This file classifies paths as data, temporary files or code, by the Filesystem Hierarchy Standard and common naming habits.
 
 var (
 	// machineTrees have only what is temporary, or belongs to the operating system.
@@ -57,7 +57,7 @@ func Contains(dir string, paths []string) bool {
 
 var nameSuffix = regexp.MustCompile(`(-server|-daemon|[-\d.]*\d.*)$`)
 
-// PathsNamedAfter returns the entries that a unit or an account would have in some directories: /var/lib/php for php8.2-fpm.
+// PathsNamedAfter returns the paths in parents that could be named after a unit or account, such as /var/lib/php for php8.2-fpm.
 func PathsNamedAfter(name string, parents ...string) (paths []string) {
 	name, _, _ = strings.Cut(strings.TrimSuffix(name, ".service"), "@")
 	for _, parent := range parents {

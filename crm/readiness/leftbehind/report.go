@@ -16,9 +16,9 @@ import (
 type Report struct {
 	// Traces are the local places in which the service keeps data.
 	Traces []Trace `json:"traces,omitempty"`
-	// Guesses are the places for which the evidence is [OnlyOwner]. They are never recorded.
+	// Guesses are like Traces, but the only evidence is the file's owner ([OnlyOwner]). They are never stored.
 	Guesses []Trace `json:"guesses,omitempty"`
-	// HostNamed are the directories that move, and have this machine's name in theirs.
+	// HostNamed are the directories on the shared storage whose names contain this machine's host name.
 	HostNamed []string `json:"host_named,omitempty"`
 	Twins     []Twin   `json:"twins,omitempty"`
 	// Config are the directories in /etc that have the name of a unit or of its account.
@@ -40,7 +40,7 @@ type Trace struct {
 // Twin is a pair of directories whose names differ only in the host name, in sorted order.
 type Twin [2]string
 
-// Outside returns the traces that none of some directories or patterns covers.
+// Outside returns the traces whose files are not in or below any of the given directories or patterns.
 func Outside(traces []Trace, patterns ...[]string) []Trace {
 	all := slices.Concat(patterns...)
 	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return readiness.Covers(all, t.File) })
@@ -50,7 +50,7 @@ func Outside(traces []Trace, patterns ...[]string) []Trace {
 // returns /home, which also covers future users.
 func Dirs(traces []Trace, listed ...string) []string {
 	const homes = "/home"
-	dirs := slices.Clone(listed)
+	dirs := slices.Clone(listed) // the traces' directories are appended after the listed ones
 	for _, t := range traces {
 		if t.Dir != "" && !slices.Contains(dirs, t.Dir) {
 			dirs = append(dirs, t.Dir)
@@ -70,7 +70,7 @@ func Dirs(traces []Trace, listed ...string) []string {
 	return lists.Filter(dirs, func(dir string) bool { return !readiness.Within(path.Dir(dir), dirs...) })
 }
 
-// Paths returns the [Dirs] of the traces, and the files that have none.
+// Paths returns the [Dirs] of the traces, plus the files of the traces that have no Dir.
 func Paths(traces []Trace) []string {
 	paths := Dirs(traces)
 	for _, t := range traces {
@@ -95,7 +95,7 @@ func Describe(traces []Trace) string {
 	return strings.Join(parts, ", ")
 }
 
-// mayBeToken is true for a name that could be a secret, as that of a session's file is.
+// mayBeToken reports whether a file name could be a secret, such as a session ID. Such a name is left out of messages.
 func mayBeToken(file string) bool {
 	const shortestToken = 16
 	parts := strings.FieldsFunc(file, func(r rune) bool { return r == '/' || r == '.' })

@@ -25,9 +25,9 @@ const Root UID = 0
 type Role int
 
 const (
-	Daemon        Role = iota
-	Person             // has mail or files here
-	Administrator      // also works in a shell here
+	Daemon        Role = iota // a system account
+	Person                    // a human user who has mail or files on this machine
+	Administrator             // a human user who also uses a shell or sudo
 )
 
 // Account is a user of the machine.
@@ -50,17 +50,17 @@ type Unit struct {
 	Name string
 	// Started is zero if it has not run since the boot.
 	Started time.Time
-	// Earlier is when its last few runs began; zero if that is not known.
+	// RecentRunsStart is when the oldest of its last few runs began; zero if the journal does not say.
 	Earlier time.Time
-	// RunsAs are the accounts of its processes. Serves are those to which it may switch.
+	// RunsAs are the accounts of its processes. ServedUsers are accounts that it may switch to, as a mail server does.
 	RunsAs, Serves []UID
-	// Open are the files that it has open for writing.
+	// OpenFiles are the files that it has open for writing.
 	Open []string
-	// State are the directories that systemd makes for its data, and those in /var that have its name.
+	// StateDirs are the directories in /var/lib and /var/spool that are named after the unit or its account.
 	State []string
-	// Places are the paths that it names, and HomePlaces those that are relative to each user's home.
+	// NamedPaths are the paths in its configuration and command line. HomePaths are those relative to a user's home (~/mail).
 	Places, HomePlaces []string
-	// LogsIn reports that it has a PAM file, and so lets the machine's users log in.
+	// HasPAMFile is true if the unit has a PAM configuration, which suggests that the machine's users log in to it.
 	LogsIn bool
 }
 
@@ -69,7 +69,7 @@ type Writer struct {
 	Unit
 	// Neighbours are the running units of other services.
 	Neighbours []Unit
-	// Declared are the state directories in all unit files, also of units that do not run.
+	// AllStateDirs are the StateDirectory= paths of all other unit files, including those of units that do not run.
 	Declared []string
 	Account  func(UID) Account
 }
@@ -80,16 +80,16 @@ type Evidence int
 const (
 	None      Evidence = iota
 	OnlyOwner          // a guess: a backup or a cron job makes such files too
-	Strong             // the unit has the file open, or names its place
+	Strong             // the unit has the file open, or its configuration names the file's directory
 )
 
 // Wrote returns the evidence that a file is data of the unit.
 func (w Writer) Wrote(f File) Evidence {
-	e, isOpen := Strong, slices.Contains(w.Open, f.Path)
-	if !isOpen {
-		e = w.evidence(f)
+	if slices.Contains(w.Open, f.Path) {
+		return strongIf(MayBeData(f.Path))
 	}
-	if e == None || !MayBeData(f.Path) || !isOpen && w.belongsToNeighbour(f) {
+	e := w.evidence(f)
+	if e == None || !MayBeData(f.Path) || w.belongsToNeighbour(f) {
 		return None
 	}
 	return e
@@ -102,23 +102,23 @@ func strongIf(holds bool) Evidence {
 	return None
 }
 
-// evidence judges a file that the unit does not have open. The rules are those of "Whose file is it?" in DESIGN.md.
+// evidence judges a file that the unit does not have open, by its location, its owner and its modification time.
 func (w Writer) evidence(f File) Evidence {
 	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
 	recent := w.AfterStart(f.Modified) || ofEarlierRun
 	inHome, isInHome := w.inHome(f)
 	switch {
-	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
+	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...): // such as ~/mail/inbox
 		return strongIf(recent || f.Size > 0)
-	case isInHome && isDotfile(inHome):
+	case isInHome && isDotfile(inHome): // such as ~/.bash_history
 		return None
-	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...):
+	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...): // /var/lib/UNIT/…
 		return strongIf(recent || f.Size > 0)
-	case !recent, f.Owner == Root && isInstalled(f):
+	case !recent, f.Owner == Root && isInstalled(f): // older than the unit's runs, or installed by root
 		return None
-	case w.innermostPlace(f.Path) != "":
+	case w.innermostPlace(f.Path) != "": // recently changed, in a directory that the configuration names
 		return strongIf(w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0)
-	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person:
+	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person: // such as an upload to an FTP server
 		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, "."))
 	case w.ownerFits(f):
 		return OnlyOwner
@@ -159,14 +159,14 @@ func (u Unit) owns(f File) bool {
 	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
 }
 
-// ownerFits reports whether the owner alone suggests that the unit wrote a recent file, in a place that it does not name.
+// ownerFits reports whether the owner alone suggests that the unit wrote a recent file outside the paths that it names.
 func (w Writer) ownerFits(f File) bool {
 	if !w.Uses(f.Owner) {
 		return false
 	}
 	inHome, isInHome := w.inHome(f)
 	switch role := w.Account(f.Owner).Role; {
-	case role == Administrator:
+	case role == Administrator: // an administrator may well have written the file by hand
 		return !isInHome && !w.Privileged()
 	case role == Person && !slices.Contains(w.RunsAs, f.Owner):
 		return isInHome && strings.Contains(inHome, "/") && !strings.HasPrefix(inHome, ".")
@@ -184,7 +184,7 @@ func (w Writer) inHome(f File) (relative string, ok bool) {
 
 func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(relative) == "." }
 
-// belongsToNeighbour reports whether another unit has a file open, or names its place more exactly.
+// belongsToNeighbour reports whether another unit has the file open, or names a deeper directory around it than this unit does.
 func (w Writer) belongsToNeighbour(f File) bool {
 	ours := w.innermostPlace(f.Path)
 	if declared := (Unit{State: w.Declared}).innermostPlace(f.Path); len(declared) > len(ours) {
@@ -210,7 +210,7 @@ func (u Unit) innermostPlace(name string) (place string) {
 type Dir struct {
 	Owner UID
 	Mode  fs.FileMode
-	// Divided reports that it cannot move as a whole: it is or contains a mount point, or a path that is listed already.
+	// Unmovable is true if it cannot be moved to shared storage as a whole, as it contains a mount point or a listed path.
 	Divided bool
 }
 
@@ -223,7 +223,7 @@ func (w Writer) DirOf(f File, stat func(string) Dir) string {
 	}
 	for {
 		parent := path.Dir(dir)
-		isPublic := stat(dir).Mode&othersWrite != 0 // what is around it has another purpose
+		isPublic := stat(dir).Mode&othersWrite != 0 // a world-writable drop directory is unrelated to its parent
 		if isPublic || IsCommon(parent) || !w.extendsTo(parent, stat(parent), f.Owner) {
 			return dir
 		}

@@ -21,8 +21,8 @@ type Text struct {
 	Path     string // where it really is, if it was found through a link
 	Contents []byte
 	Modified time.Time
-	// Unused reports that the server is unlikely to load it: it is a backup or a saved copy, or is in a directory such
-	// as sites-available. A file that a link leads to is returned again for that link.
+	// Unused is true if the server is unlikely to load the file: it is a backup or a saved copy, or is in a directory such as
+	// sites-available. If a link in sites-enabled leads to it, the file is returned a second time, as used.
 	Unused bool
 }
 
@@ -30,7 +30,7 @@ type Text struct {
 // reaches the limits of a comparison. It follows links to files, and never enters one of the scope's mount points.
 func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 	s := scanner{tree: newTree("", nil, scope.Except), found: Listing{}, contents: map[string][]byte{}}
-	var paths []string // of the texts, as they were found
+	var paths []string // for each of texts, its path before following links
 	seen := map[string]bool{}
 	for queue := expand(scope.Patterns); len(queue) > 0 && ctx.Err() == nil && !s.isFull(); queue = queue[1:] {
 		path, inBackup := queue[0].path, queue[0].inBackup
@@ -45,7 +45,7 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 		}
 		seen[path] = true
 		s.count(f)
-		if !inBackup { // a backup keeps no saved copy in use
+		if !inBackup { // a reference from a backup file must not make a saved copy count as used
 			s.found[path], s.contents[path] = f.Entry, f.Contents
 		}
 		target, outside := ResolveOutside(path, scope.MountPoints)
@@ -60,7 +60,8 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 		}
 		if err == nil && f.Kind == File {
 			unused := inBackup || strings.HasSuffix(filepath.Dir(path), "-available")
-			paths, texts = append(paths, path), append(texts, Text{target, f.Contents, f.Modified, unused})
+			paths = append(paths, path)
+			texts = append(texts, Text{Path: target, Contents: f.Contents, Modified: f.Modified, Unused: unused})
 		}
 	}
 	s.markUnused(scope.Patterns)
@@ -122,7 +123,7 @@ func Words(text []byte) (words []string) {
 		}
 		previous := ""
 		for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"'=,;:<>(){}`, r) }) {
-			if !strings.EqualFold(previous, "location") && !strings.HasPrefix(word, "//") {
+			if !strings.EqualFold(previous, "location") && !strings.HasPrefix(word, "//") { // nginx's "location /x" is a URL path
 				words = append(words, word)
 			}
 			previous = word

@@ -16,7 +16,7 @@ import (
 type installation struct {
 	*tree
 	fetch func(readRequest) (file, error) // from the source
-	// wanted is what each path is to become, and old what is replaced or removed for that.
+	// wanted has the new version of each path, and old has the versions that the copy replaces or removes.
 	wanted, old map[string]file
 }
 
@@ -48,10 +48,10 @@ func changedMeanwhile(path string) error {
 // prepareOld reads what a difference will replace or remove, and verifies that it has not changed since the comparison.
 func (in *installation) prepareOld(d Difference) error {
 	for dir := filepath.Dir(d.Path); dir != "/"; dir = filepath.Dir(dir) {
-		if in.old[dir].Kind != Link {
+		if in.old[dir].Kind != Link { // look for a parent that is a symbolic link which the copy replaces
 			continue
 		}
-		if in.wanted[dir].Kind == Directory && d.To.Kind == Absent { // what the link leads to now stays untouched
+		if in.wanted[dir].Kind == Directory && d.To.Kind == Absent { // a new file in a new directory replaces nothing
 			return nil
 		}
 		return fmt.Errorf("%s is behind the link %s, which differs too; copy the link first", d.Path, dir)
@@ -70,7 +70,7 @@ func (in *installation) prepareOld(d Difference) error {
 	return nil
 }
 
-// prepareRemoval reads all of a directory that will go, including the backups that a comparison ignores.
+// prepareRemoval reads everything in a directory that will be removed, including the backup files that a comparison ignores.
 func (in *installation) prepareRemoval(dir string) error {
 	for _, excluded := range in.excluded {
 		if readiness.Within(excluded, in.realPath(dir)) {
@@ -90,7 +90,7 @@ func (in *installation) prepareRemoval(dir string) error {
 	})
 }
 
-// prepareNew fetches the new version from the source, and verifies it in the same way.
+// prepareNew fetches the new version from the source, and verifies that it has not changed since the comparison.
 func (in *installation) prepareNew(d Difference) error {
 	f := file{Entry: d.From}
 	if f.Kind == File {
@@ -109,7 +109,7 @@ func (in *installation) prepareNew(d Difference) error {
 	return in.prepareParent(filepath.Dir(d.Path))
 }
 
-// prepareParent adds a missing directory as the source has it: its mode may be all that protects a key.
+// prepareParent plans to create a missing directory with the source's owner and mode, which may be all that protects a key.
 func (in *installation) prepareParent(dir string) error {
 	if in.wanted[dir].Kind == Directory {
 		return nil
@@ -157,8 +157,8 @@ func (in *installation) apply() error {
 	return nil
 }
 
-// parentIsRemoved reports whether a path is in a directory that is removed. If a link takes the directory's place, the path names
-// another file afterwards.
+// parentIsRemoved reports whether the copy removes or replaces the directory of path. Such a path must not be touched: if a link
+// replaces the directory, the path then names another file.
 func (in *installation) parentIsRemoved(path string) bool {
 	parent, changes := in.wanted[filepath.Dir(path)]
 	return changes && parent.Kind != Directory

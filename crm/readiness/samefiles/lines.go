@@ -23,7 +23,7 @@ var sensitive = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)pass|pwd|pw\b|psk|secret|token|key|salt|auth|cred|bearer|community|identified|:\S+@|:[${]|[a-z0-9+]{24}`)
 })
 
-// bareValue matches a line that is one word or begins with a quote. Nothing says what such a value is.
+// bareValue matches a line that is one word or begins with a quote. Such a value has no key, and so may be a secret.
 var bareValue = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(["'].*|[^\s=<\[{}][^\s=]*=*)$`)
 })

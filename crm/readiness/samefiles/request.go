@@ -16,11 +16,11 @@ import (
 type Request struct {
 	// From is the node with which the others are compared; by default the one that is asked.
 	From string
-	// To is the only other node; by default all that may run the resource, or all for a path that no resource lists.
+	// To restricts the comparison to one other node. The default is all nodes that may run the resource that lists the path.
 	To string
 	// Paths are absolute paths or patterns; by default those of same-files.
 	Paths []string
-	// Display reports that no copy follows. Then the differing lines are wanted, and so are the lists that do not apply to From.
+	// Display is true for "diff" and false for "copy". It adds the differing lines, and covers resources that cannot run on From.
 	Display bool
 }
 
@@ -45,7 +45,7 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 			if !r.Display || len(l.Nodes) == 0 {
 				continue
 			}
-			from = l.Nodes[0]
+			from = l.Nodes[0] // r.From cannot run this resource, so compare its nodes among themselves
 		}
 		for _, to := range l.Nodes {
 			if to != from && (r.To == "" || r.To == to) {

@@ -24,7 +24,7 @@ const (
 	Link      Kind = "symbolic link"
 )
 
-// State is what must be alike about a path. The zero value is that of an absent file.
+// State is what must be equal about a path on all nodes. The zero value describes an absent file.
 type State struct {
 	Kind Kind
 	Mode uint32 // as chmod takes it
@@ -60,7 +60,7 @@ func differences(from, to Listing) (all []Difference) {
 	for _, path := range lists.SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(from)), maps.Keys(to))) {
 		d := Difference{Path: path, From: from[path], To: to[path]}
 		if d.From.State != d.To.State && (d.From.matters() || d.To.matters()) {
-			d.From.Unused, d.To.Unused = false, false // release 1.1.0 would refuse the field
+			d.From.Unused, d.To.Unused = false, false // omit the JSON key, which release 1.1.0 would refuse
 			all = append(all, d)
 		}
 	}

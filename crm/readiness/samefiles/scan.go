@@ -40,11 +40,11 @@ func isBackup(path string) bool {
 	})
 }
 
-// tree gives one request access to this machine's files. Its methods take paths without the root.
+// tree gives one request access to this machine's files. Its methods take paths without the root prefix.
 type tree struct {
-	root     string   // is put before each path
-	excluded []string // with the root, and without symbolic links
-	excepted []string // patterns
+	root     string   // a prefix for all paths; empty except in tests
+	excluded []string // directories that are never read; with the root prefix, and with links resolved
+	excepted []string // patterns of the files that may differ between nodes
 	accounts accounts
 }
 
@@ -125,7 +125,7 @@ func (t *tree) scan(ctx context.Context, patterns []string) (Listing, error) {
 		}
 		for _, match := range matches {
 			path := strings.TrimPrefix(match, t.root)
-			if path != pattern && isBackup(path) {
+			if path != pattern && isBackup(path) { // a backup file counts only if it is listed by its exact name
 				continue
 			}
 			if err := s.walk(ctx, path); err != nil {
@@ -198,7 +198,7 @@ func (t *tree) read(path string) (f file, err error) {
 	if err != nil {
 		return file{}, err
 	}
-	if _, err := nofollow.Stat(filepath.Dir(t.root + path)); err != nil {
+	if _, err := nofollow.Stat(filepath.Dir(t.root + path)); err != nil { // refuse unsafe links on the way to the file
 		return file{}, err
 	}
 	switch info.Mode().Type() {
@@ -207,7 +207,7 @@ func (t *tree) read(path string) (f file, err error) {
 	case fs.ModeSymlink:
 		f.Kind = Link
 		f.Target, err = os.Readlink(t.root + path)
-	case 0:
+	case 0: // a regular file
 		f.Kind = File
 		f.Contents, err = contents(t.root+path, info)
 		sum := sha256.Sum256(f.Contents)
@@ -222,7 +222,7 @@ func (t *tree) read(path string) (f file, err error) {
 	return f, err
 }
 
-// contents reads the file that info describes, and nothing that has taken its place since.
+// contents reads the file that info describes. It fails if another file has replaced that one in the meantime.
 func contents(name string, info fs.FileInfo) ([]byte, error) {
 	if info.Size() > maxFileBytes {
 		return nil, fmt.Errorf("%s is larger than %d MiB; list only configuration files", name, maxFileBytes>>20)
@@ -239,12 +239,12 @@ func contents(name string, info fs.FileInfo) ([]byte, error) {
 }
 
 func (t *tree) worldReadable(path string) bool {
-	needed := fs.FileMode(0o004)
+	needed := fs.FileMode(0o004) // others need read permission on the file
 	for name := t.realPath(path); name != t.root && name != "/"; name = filepath.Dir(name) {
 		if info, err := os.Lstat(name); err != nil || info.Mode()&needed == 0 {
 			return false
 		}
-		needed = 0o001
+		needed = 0o001 // and search permission on each directory above it
 	}
 	return true
 }

@@ -20,7 +20,7 @@ import (
 	"systole/crm/service/rpc"
 )
 
-// This file has the HTTP API: diff and copy for the tools, and scan, read and apply for the other daemons.
+// This file has the HTTP API: "diff" and "copy" for the crm command, and "scan", "read" and "apply" for the other daemons.
 
 // ErrNoAnswer means that a node is unreachable, or runs a release that does not compare files.
 var ErrNoAnswer = errors.New("no answer")
@@ -86,7 +86,7 @@ func Diff(ctx context.Context, c *api.Client, r Request) (all []Comparison, err 
 	return all, err
 }
 
-// Copy removes the differences that [Diff] has found, unless that breaks a resource.
+// Copy makes the target's files equal to the source's, for the differences that [Diff] has found, unless that breaks a resource.
 func Copy(ctx context.Context, c *api.Client, found Comparison) (outcome Outcome, err error) {
 	err = c.Do(ctx, http.MethodPost, AdminPrefix+"apply", found, &outcome)
 	if api.ExitCode(err) != api.CodeSoftware { // an older daemon answers 404
@@ -121,7 +121,7 @@ func (s *Server) tree(scope Scope) *tree {
 type Scope struct {
 	Patterns, MountPoints []string
 	Except                []string `json:",omitempty"`
-	// Units are the resources whose units name more files.
+	// Units are the IDs of systemd resources. The files that their unit definitions name are compared too.
 	Units []string `json:"-"`
 }
 
@@ -217,7 +217,7 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 		}
 		if r.Display {
 			s.addLines(ctx, c)
-		} else if len(r.Paths) == 0 && len(c.Differences) > 0 {
+		} else if len(r.Paths) == 0 && len(c.Differences) > 0 { // a copy follows: do not mix the files of two package versions
 			if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
 				c.Error = skew + "; finish the upgrade first, or name the paths to copy"
 			}
@@ -282,7 +282,7 @@ func (s *Server) copy(ctx context.Context, c Comparison) (Outcome, error) {
 	return untested(kept), err
 }
 
-// install makes this node's files like those of the source. Once it writes, it goes on even if the caller has gone.
+// install makes this node's files equal to the source's. Once it has begun to write, it continues if the caller disconnects.
 func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 	if !s.installing.CompareAndSwap(false, true) {
 		return Outcome{}, errors.New("nothing was copied: another copy is in progress; try again")

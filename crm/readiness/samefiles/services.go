@@ -7,23 +7,23 @@ import (
 	"slices"
 )
 
-// This file keeps a copy from breaking services: they are tested before and after it, and a failure undoes it.
+// This file keeps "crm cluster copy" from breaking services: it validates them before and after, and undoes a harmful copy.
 
 // Services gives access to the resources of this node; standby.Checker implements it.
 type Services interface {
 	// Files returns the patterns that the units of some resources name.
 	Files(ctx context.Context, resources []string) ([]string, error)
-	// Upgrading describes how the packages of two nodes differ; "" if that is not known of any.
+	// Upgrading describes how the package versions of two nodes differ; "" if no difference is known.
 	Upgrading(ctx context.Context, from, to string) string
-	// Try tests the readers of some paths before these change.
+	// Try validates the resources that read the given paths. Call it before changing those files.
 	Try(ctx context.Context, paths []string) (Trial, error)
 }
 
 // Trial tests the resources that read some files, across one change of those files.
 type Trial interface {
-	// Adopt tests the new files, and reloads what runs. It returns sentences for the user, or what the change has broken.
+	// Adopt validates with the new files and reloads running resources. It returns notes for the user, or an error if one broke.
 	Adopt(context.Context) (notes []string, err error)
-	// Revert has those who have loaded the new files load the old ones again.
+	// Revert reloads the resources that Adopt has reloaded. Call it after restoring the old files.
 	Revert(context.Context) error
 }
 
@@ -34,7 +34,7 @@ type Outcome struct {
 	Notes []string
 }
 
-// untested is the outcome of a copy by release 1.1.0.
+// untested returns the outcome of a copy that a daemon of release 1.1.0 has made, which does not validate or reload.
 func untested(kept string) Outcome {
 	return Outcome{kept, []string{"Nothing was tested or reloaded, because a node runs an older release."}}
 }
@@ -53,7 +53,7 @@ func (in *installation) paths() []string { return slices.Sorted(maps.Keys(in.wan
 func (in *installation) undo(ctx context.Context, trial Trial, broken error, kept string) error {
 	back := installation{tree: in.tree, wanted: maps.Clone(in.old)}
 	for path := range in.wanted {
-		back.wanted[path] = in.old[path]
+		back.wanted[path] = in.old[path] // the zero file, for a path that the copy has created, removes it
 	}
 	if err := back.apply(); err != nil {
 		return fmt.Errorf("%v, and the copy cannot be undone: %v; the old versions are in %s", broken, err, kept)

@@ -16,7 +16,7 @@ func (l Listing) looksLikeCopy(path string) bool {
 	if slices.Contains([]string{".orig", ".old", ".backup", ".disabled"}, filepath.Ext(path)) {
 		return true
 	}
-	for i := len(filepath.Dir(path)) + 2; i < len(path); i++ {
+	for i := len(filepath.Dir(path)) + 2; i < len(path); i++ { // try each split of the base name into original and suffix
 		if strings.ContainsRune("._-", rune(path[i])) && l[path[:i]].Kind != Absent && marksCopy(path[i+1:]) {
 			return true
 		}
@@ -30,9 +30,9 @@ func marksCopy(suffix string) bool {
 	return isDate || slices.Contains(copyWords, word)
 }
 
-// markUnused marks the copies that no list names, no link leads to, and no other file includes.
+// markUnused sets Unused on each saved copy, unless it is listed in patterns, or a link or another file refers to it.
 func (s *scanner) markUnused(patterns []string) {
-	copies := map[string]string{} // leads from a path to the copy that it is, or is in
+	copies := map[string]string{} // maps a path to the outermost saved copy that it is, or lies in
 	for path := range s.found {
 		for dir := path; s.found[dir].Kind != Absent && !slices.Contains(patterns, dir); dir = filepath.Dir(dir) {
 			if s.found.looksLikeCopy(dir) {
@@ -58,7 +58,8 @@ func (s *scanner) markUnused(patterns []string) {
 	}
 }
 
-// isReferred reports whether the end of a path matches a reference. A pattern counts only with its directory: "*" alone means many things.
+// isReferred reports whether a reference, such as "conf.d/*" or "site.conf.old", matches the end of path. A wildcard counts only
+// together with a directory, because a bare "*" has many other meanings in a configuration.
 func isReferred(path string, references map[string]bool) bool {
 	parts := strings.Split(path, "/")
 	for reference := range references {

@@ -16,8 +16,8 @@ import (
 
 // This file creates, replaces or removes one path, atomically and durably.
 
-// tempName is the name of a file until it is complete. Neither "*" nor "*.conf" in a server's configuration matches it, and a
-// comparison takes it for a backup. If a crash leaves it behind, the next copy removes it.
+// tempName is the name of a file while it is being written. Neither "*" nor "*.conf" in a server's configuration matches it, and
+// a comparison ignores it as an editor's backup. If a crash leaves it behind, the next copy removes it.
 const tempName = ".systole-copy~"
 
 // write makes the path name equal to f, whatever it is now. An absent f removes it.
@@ -47,14 +47,14 @@ func replace(dir *os.Root, name string, f file) error {
 	case f.Kind == Absent && !exists:
 		return nil
 	case f.Kind == Absent:
-		return dir.Rename(name, tempName)
+		return dir.Rename(name, tempName) // the caller deletes tempName
 	case f.Kind == Directory && exists && old.IsDir():
 		return setContents(dir, name, syscall.O_DIRECTORY, f)
 	}
 	if err := stage(dir, f); err != nil {
 		return err
 	}
-	if exists && (old.IsDir() || f.Kind == Directory) { // a plain rename refuses that
+	if exists && (old.IsDir() || f.Kind == Directory) { // rename(2) cannot replace a file with a directory, or the reverse
 		return exchange(dir, tempName, name)
 	}
 	return dir.Rename(tempName, name)

@@ -19,8 +19,8 @@ import (
 	"systole/resources/servers"
 )
 
-// This file checks the virtual IPs that this node holds: whether clients get answers, whether another machine answers
-// too, and whether the standbys would serve. It only gathers evidence, which crm/readiness judges.
+// This file checks the virtual IPs that this node holds: whether clients get answers, whether another machine answers too, and
+// whether the standbys would serve. Another node, the prober, plays the client. Package readiness judges the results.
 
 const (
 	// parallelAddresses bounds the connections of a node with many addresses.
@@ -42,7 +42,7 @@ type localAddress struct {
 	// protocols caches for a day whether each port speaks HTTP or TLS, so that other servers are not sent those again.
 	protocols map[uint16]client.Question
 	learned   time.Time // when protocols was last emptied
-	// firstAnswers has the MAC addresses that have answered for it from the start; nil until the network has been asked.
+	// firstAnswers has the MAC addresses of other machines that answered the first query for the address; nil before that.
 	firstAnswers []string
 }
 
@@ -60,18 +60,19 @@ func (c *Checker) addressRound(ctx context.Context, why trigger) {
 		}
 		if !reflect.DeepEqual(h.Address, a) {
 			for _, s := range a.Standbys {
-				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s)
+				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s) // if so, check that standby again
 				c.results.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
 			}
 			h.Address, h.polled = a, nil
 		}
-		current[a.Resource], all = h, append(all, h)
+		current[a.Resource] = h
+		all = append(all, h)
 		for _, id := range h.checks() {
 			titles[id] = a.Title
 		}
 	}
 	for resource, h := range c.addresses {
-		if current[resource] == nil { // it may come back after a restart
+		if current[resource] == nil { // keep the history of its ports: the address may only be restarting
 			c.saveHandover(standbyRequest{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
 		}
 	}
@@ -106,7 +107,7 @@ func (h *localAddress) checks() []checkID {
 	return append(ids, h.id(readiness.Reachable, ""), h.id(readiness.Certificate, ""))
 }
 
-// round inspects the address if a check is due. Otherwise a recheck only sends handshakes, and inspects if one fails.
+// round runs all checks if one is due. Otherwise a recheck sends only TCP handshakes, and runs all checks if one of them fails.
 func (h *localAddress) round(ctx context.Context, why trigger) {
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(why) })
 	mayStillOpenPorts := h.polled == nil && time.Since(h.arrived) < confirmAfter
@@ -197,8 +198,8 @@ func (h *localAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	return h.judgeDuplicates(f, macs, proxies, holders)
 }
 
-// judgeDuplicates judges the MAC addresses that have answered. It accepts a proxy only if that has answered from the
-// start, as a router would. holders are the standbys that have the address on a NIC.
+// judgeDuplicates judges the other machines that answer for the address. macs are certain conflicts. proxies may be routers doing
+// proxy ARP, and are accepted if they have answered from the start. holders are the standbys that have the address.
 func (h *localAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
 	if h.firstAnswers == nil {
 		h.firstAnswers = append([]string{}, slices.Concat(macs, proxies)...)
@@ -257,7 +258,7 @@ func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
 			o.Local = h.probe(ctx, h.Address, h.Address.Address, o.Port)
 		}
 	}
-	if o.Remote.Outcome == "" {
+	if o.Remote.Outcome == "" { // no remote probe could be sent
 		probeLocally()
 	}
 	mayMatter := o.Certainty >= readiness.Likely || o.Answered
@@ -278,7 +279,7 @@ func (h *localAddress) examine(ctx context.Context, o *readiness.Observation) {
 		}
 	}
 	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Prober == "" && o.Local.Outcome == readiness.Accepted
-	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted
+	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted // cleared if only the prober is shut out
 	o.Visited = !isAccepted && (o.Visited || o.Clients)
 }
 
@@ -326,11 +327,11 @@ func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observat
 			continue
 		}
 		o, a, q := &seen[i], *answer, h.question(seen[i].Port)
-		if _, known := h.protocols[o.Number]; !known && !isWebPort(o.Port) {
+		if _, known := h.protocols[o.Number]; !known && !isWebPort(o.Port) { // remember which protocols the port speaks
 			q.HTTP, q.TLS = a.Status != 0, a.Certificate != nil
 			h.protocols[o.Number] = q
 		}
-		if fault := pageFault(a); o.Page && q.HTTP {
+		if fault := pageFault(a); o.Page && q.HTTP { // only a page that has worked before can fail
 			o.PageFault = fault
 		} else {
 			o.Page = fault == ""
@@ -360,8 +361,8 @@ func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *
 	return &answers[0]
 }
 
-// question decides whether to try HTTP and TLS on a port. It requests no page if a monitor checks another one than the
-// front page. MySQL and PostgreSQL get nothing: they begin without TLS, and would log an error.
+// question decides whether to try HTTP and TLS on a port. It requests no page if a monitor or a director is in charge of checking
+// pages. MySQL and PostgreSQL get no request: their protocols begin without TLS, so they would log an error.
 func (h *localAddress) question(p readiness.Port) client.Question {
 	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {

@@ -23,7 +23,7 @@ const (
 	refreshTimeout = 300 * time.Millisecond
 )
 
-// layout is what one CIB says about the services and their addresses. It is immutable.
+// layout caches the services and virtual IPs of one version of the CIB. It is immutable.
 type layout struct {
 	doc       *cib.CIB
 	services  []readiness.Outline
@@ -39,7 +39,7 @@ func (c *Checker) layout() *layout {
 	if last := c.lastLayout.Load(); last != nil && last.doc == doc {
 		return last
 	}
-	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // the node that a drill has left is a standby
+	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // count a node that a drill has vacated as a standby
 	l := &layout{doc, cluster.Outlines(), cluster.VirtualIPs(), cluster.Addresses(), cluster.ActiveResources(c.cfg.Node), allOnline(doc)}
 	c.lastLayout.Store(l)
 	return l
@@ -55,7 +55,7 @@ func allOnline(doc *cib.CIB) bool {
 	return true
 }
 
-// address returns a virtual IP by its resource ID. If that is unknown it catches up first, as the caller may have a newer CIB.
+// address returns a virtual IP by its resource ID. If the ID is unknown, it waits for the latest CIB and tries once more.
 func (c *Checker) address(ctx context.Context, resource string) (readiness.Address, error) {
 	for range 2 {
 		for _, a := range c.layout().addresses {
@@ -68,7 +68,7 @@ func (c *Checker) address(ctx context.Context, resource string) (readiness.Addre
 	return readiness.Address{}, errors.New(resource + " is not a running virtual IP")
 }
 
-// Assess returns a plain forecast with the conditions that follow from the open problems and from the last findings.
+// Assess adds the conditions of the services to the forecast plain, using the open problems and all nodes' last findings.
 func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) (assessed forecast.Forecast) {
 	online := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return !command.RecordOf(c.cfg.CIB(), node).Online })
 	reports := api.FromAll(online, func(node string) Report { return c.lastReport(ctx, node) })
@@ -76,12 +76,12 @@ func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []pr
 	for _, r := range reports {
 		e.Findings = append(e.Findings, r.Findings...)
 	}
-	assessed = plain.Given(open).Without("", "")
+	assessed = plain.Given(open).Without("", "") // the fallback after a panic: promise no failover
 	c.recoverPanic(func() { assessed = readiness.Assess(c.layout().services, e) })
 	return assessed
 }
 
-// lastReport fetches a node's last findings. If it does not answer, the report has an Error and the cached ones, which expire.
+// lastReport fetches a node's last findings. If the node does not answer, the report has an Error and the cached findings.
 func (c *Checker) lastReport(ctx context.Context, node string) Report {
 	c.mu.Lock()
 	known, within := c.collected[node], refreshTimeout
@@ -126,7 +126,7 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	return r, nil
 }
 
-// AddressFindings has a node inspect one of its virtual IPs now. That opens no problem sooner than the rounds would.
+// AddressFindings has a node check one of its virtual IPs now. A fault must still last for a while to become a problem.
 func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -139,7 +139,7 @@ func (c *Checker) addressFindings(ctx context.Context, resources []string) (all 
 	isAsked := func(e *entry) bool {
 		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
 	}
-	c.results.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) })
+	c.results.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) }) // makes these checks due
 	select {
 	case <-requestRound(c.requests[addressChecks], cibChanged):
 	case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 	"systole/crm/readiness/leftbehind"
 )
 
-// This file checks that all data of this node's services would fail over with them. crm/readiness/datasearch searches.
+// This file checks that all data of this node's services would fail over with them. Package datasearch does the searching.
 
 // recordsTimeout bounds the wait for the stored findings of the other nodes.
 const recordsTimeout = 5 * time.Second
@@ -71,7 +71,7 @@ func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, service
 	return findings
 }
 
-// peerRecords fetches the other nodes' stored findings. For a node that is down or has an earlier release it has only the name.
+// peerRecords fetches the other nodes' stored findings. The record of a node that cannot be asked has only the node's name.
 func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []datasearch.Record {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
@@ -90,8 +90,8 @@ func (c *Checker) dataRecord(context.Context, struct{}) (datasearch.Record, erro
 	return c.cfg.Data.Recorded(), nil
 }
 
-// SameData returns an error if a service that has moved to a node has begun a second set of data there.
-// resources are its primitives. A node of an earlier release has no such check, and passes.
+// SameData returns an error if a service that has moved to node has started a second data directory there, named after that host.
+// resources are the service's primitives. A node with an earlier release has no such check, and passes.
 func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
 	findings, err := dataRoute.Local(c.cfg.Node, c.searchDataNow).Ask(ctx, c.cfg.Peers, node, resources)
 	if isOlderRelease(err) {
@@ -108,7 +108,7 @@ func (c *Checker) SameData(ctx context.Context, node string, resources []string)
 	return err
 }
 
-// searchDataNow searches for the services that have one of some resources.
+// searchDataNow searches for left-behind data of the services that contain one of the given resources.
 func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)
 	in := readiness.Read(c.cfg.CIB().Root(), time.Now())
@@ -118,7 +118,7 @@ func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]read
 	return c.searchData(ctx, in, moved), nil
 }
 
-// dataBlockers searches before a planned move, which is also the last chance to record what stays behind.
+// dataBlockers searches for data that a planned move would leave behind. It is also the last chance to record that data.
 func (c *Checker) dataBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
 	findings, _ := c.searchDataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
 	for _, f := range findings {

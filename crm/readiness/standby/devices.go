@@ -21,7 +21,7 @@ import (
 const (
 	// deviceTimeout is enough for a slow BMC, and ends before "crm health --check" gives up.
 	deviceTimeout = 40 * time.Second
-	// deviceInterval is the least pause between two checks that nobody has asked for. agents/fence backs off further if a login fails.
+	// deviceInterval is the least pause between two unrequested checks. agents/fence backs off further if a login fails.
 	deviceInterval = time.Minute
 	// checkersPerTarget is how many nodes ask about each target, so that a large cluster does not use up a BMC's sessions.
 	checkersPerTarget = 2
@@ -36,7 +36,7 @@ func (in *inspector) deviceTasks() (tasks []readiness.Task) {
 	view := effective.Read(in.doc.Root(), time.Now())
 	targets := map[string][]string{}
 	for i, target := range nodes {
-		successors := slices.Concat(nodes[i+1:], nodes[:i])
+		successors := slices.Concat(nodes[i+1:], nodes[:i]) // the other nodes, in ring order, which spreads the checks evenly
 		for _, d := range fencing.Read(view, target, successors).DevicesFor(target) {
 			if slices.Contains(d.Nodes[:min(checkersPerTarget, len(d.Nodes))], in.Node) {
 				targets[d.ID] = append(targets[d.ID], target)
@@ -109,7 +109,7 @@ type Fencer func(context.Context, fencing.Call) resources.Result
 // Fence implements node.Fencer.
 func (f Fencer) Fence(ctx context.Context, call fencing.Call) resources.Result { return f(ctx, call) }
 
-// Fencer wraps the fencer for real fencing. A fencing cancels the check in progress, which may hold the device's only session.
+// Fencer wraps fence so that a real fencing cancels the check in progress, which may be using the device's only login session.
 func (g *Gate) Fencer(fence Fencer) Fencer {
 	return func(ctx context.Context, call fencing.Call) resources.Result {
 		v, end := g.beginOperation(anyAgent)
@@ -128,8 +128,8 @@ var errTargetSilent = errors.New("the node that it can fence does not answer")
 
 func isMisreport(err error) bool { return errors.As(err, new(fencing.Misreport)) }
 
-// crossCheck runs verify, and accepts "off" as a misreport only if the node itself answers after each of two tries. A node
-// that has just died is still online in the CIB, and a misreport on record would block its fencing.
+// crossCheck runs verify, and accepts "off" as a misreport only if the target node answers us after each of two tries. The target
+// may really have just died and still be online in the CIB; a misreport on record would then block its fencing.
 func (in *inspector) crossCheck(ctx context.Context, target string, verify func() error) (err error) {
 	for range 2 {
 		if err = verify(); !isMisreport(err) {
@@ -151,7 +151,7 @@ func (in *inspector) recordVerdict(ctx context.Context, d fencing.Device, target
 	for r := range command.Records(in.CIB()) {
 		recorded := r.Attribute(name) == value
 		ours := r.Name == in.Node || r.Name == target
-		outdated := ours && r.Attribute(name) != "" // with any value: the device may be changed back
+		outdated := ours && r.Attribute(name) != "" // recorded for older device settings, which may be restored
 		switch {
 		case fault == nil && (recorded || outdated):
 			in.setAttribute(ctx, r.Name, command.AttrChange{Name: name, Delete: true})

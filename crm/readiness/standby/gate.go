@@ -18,8 +18,9 @@ const (
 	quietPeriod = time.Second
 	// slowAfter is when an operation stops blocking the checks of other agents. A server has bound its ports by then.
 	slowAfter = 3 * time.Second
-	// An operation waits for the end of a cancelled validation by its own agent. That takes a millisecond, unless the agent
-	// ignores SIGTERM. A start then goes ahead; a probe, whose mistake would restart the service, waits for the SIGKILL.
+	// A real operation cancels a running validation of the same agent, and waits for it to end. That takes a millisecond, unless
+	// the agent ignores SIGTERM. A start then goes ahead after startDelay. A probe waits for probeDelay, until the SIGKILL, because
+	// mistaking the validation for the server would restart the service.
 	startDelay = 100 * time.Millisecond
 	probeDelay = 3 * time.Second
 )
@@ -27,11 +28,9 @@ const (
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
-// Gate keeps validations out of the way of real operations. It admits one validation at a time, while the node does nothing except for
-// recurring monitors and other agents' slow operations.
-//
-// Run all real operations through [Gate.Agents] and [Gate.Fencer], and give the same Gate to the [Checker]. The zero value is ready, and
-// it is safe for concurrent use.
+// Gate keeps validations out of the way of real operations. It admits one validation at a time, and only while the node runs
+// nothing but recurring monitors and slow operations of other agents. Run all real operations through [Gate.Agents] and
+// [Gate.Fencer], and give the same Gate to the [Checker]. The zero value is ready, and it is safe for concurrent use.
 type Gate struct {
 	mu         sync.Mutex
 	operations []*operation // in progress
@@ -138,7 +137,8 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 	}
 	release := sync.OnceFunc(g.release)
 	defer release()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeDelay, release) })() // reopen even if validate hangs
+	stopTimedRelease := context.AfterFunc(ctx, func() { time.AfterFunc(probeDelay, release) }) // in case validate hangs
+	defer stopTimedRelease()
 	validate(ctx)
 	return ctx.Err() == nil
 }

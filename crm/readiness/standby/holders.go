@@ -16,12 +16,12 @@ import (
 // holders describes the processes and mounts that keep a file system busy, apart from the cluster's own resources.
 type holders struct {
 	blocking  []string // would make the unmount fail
-	uncertain []string // would too, unless the stop of another resource ends them
+	uncertain []string // would make it fail, unless stopping another resource ends them
 	killed    []string // would be killed by the agent's stop
 }
 
 func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, err error) {
-	if !in.Native(d.Op.Agent) { // another agent has other rules for its stop
+	if !in.Native(d.Op.Agent) { // we do not know how a third-party agent handles a busy file system
 		return h, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
@@ -34,7 +34,7 @@ func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, 
 	}
 	for _, one := range all {
 		switch {
-		case slices.ContainsFunc(one.PIDs, isResource):
+		case slices.ContainsFunc(one.PIDs, isResource): // the cluster stops this process before the unmount
 		case !one.Blocks:
 			h.killed = append(h.killed, one.Text)
 		case in.cluster.MayRelease(d, one.Container, in.native):

@@ -18,9 +18,9 @@ import (
 	"systole/resources"
 )
 
-// This file runs single checks: it dispatches by kind, and has the validations and the comparisons of files.
+// This file runs single checks. It dispatches on the kind of check, and implements validations and file comparisons.
 
-// quietTimeout is how long a validation may wait for its turn, beside its own timeout.
+// quietTimeout is how long a validation may wait at the [Gate] for the node to be idle, in addition to its own timeout.
 const quietTimeout = 5 * time.Second
 
 // inspector runs the checks of one round or request, and caches what they share. It is not safe for concurrent use.
@@ -34,13 +34,13 @@ type inspector struct {
 	doc       *cib.CIB                 // the CIB from which cluster and tasks were read
 	cluster   *readiness.Cluster
 	tasks     []readiness.Task
-	// busy reports that a validation has waited for its turn in vain. The rest of the round does not try.
+	// busy is set once a check has timed out waiting for the node to be idle. Later checks of the round then do not wait.
 	busy        bool
 	skipDevices bool
 	purpose     fencing.Purpose
 	peerNeeds   map[string]needsReply // by node
 	listeners   func() []footprint.Listener
-	// These are nil outside of the rounds.
+	// These two are set only in a round of all checks, and are nil when the inspector serves a single request.
 	watchdog *watchdog
 	searched *dataSearch
 }
@@ -95,7 +95,7 @@ func (in *inspector) native(agent resources.AgentID) bool {
 func (in *inspector) validation(ctx context.Context, d readiness.Task) readiness.Finding {
 	found, res := in.validateInTurn(ctx, d)
 	_, faulty := found.Problem()
-	// Missing software needs no second opinion, and a check that is already failing has had one.
+	// No need to ask the active node if software is missing here, or if an earlier round has already verified this fault.
 	needsControl := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
 	if faulty && needsControl && !in.failing(d.Key) {
 		return in.compareWithActive(ctx, found, d, res.Code)
@@ -160,7 +160,7 @@ func (in *inspector) runValidateAll(ctx context.Context, op resources.Op) resour
 	if op.Agent.Class != resources.ClassOCF && res.Code == resources.ErrUnimplemented {
 		return resources.Result{}
 	}
-	mayBeUsage := res.Code == resources.ErrGeneric || res.Code == resources.ErrArgs // as scripts answer an action that they do not know
+	mayBeUsage := res.Code == resources.ErrGeneric || res.Code == resources.ErrArgs // many scripts exit so on an unknown action
 	if mayBeUsage && ctx.Err() == nil && !in.native(op.Agent) && lacksValidation(ctx, agent) {
 		res.Code = resources.ErrUnimplemented
 	}
@@ -211,7 +211,7 @@ func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding,
 	return f
 }
 
-// control validates a resource that runs here, for another node.
+// control answers [inspector.compareWithActive] of a standby: it validates a resource that runs here, and returns the exit code.
 func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
 	in := c.newInspector()
 	op, runs := in.cluster.ControlValidation(resource, in.Node)

@@ -15,7 +15,7 @@ import (
 // MoveAdminPath is where [Checker.MoveHandler] is mounted.
 const MoveAdminPath = AdminPath + "/move"
 
-// moveCheckTimeout bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
+// moveCheckTimeout bounds the checks of one node, because the move may be urgent. Each caller up the chain waits a second more.
 const moveCheckTimeout = 5 * time.Second
 
 // Blockers asks the daemon for the reasons not to carry out a move now.
@@ -59,7 +59,8 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	defer cancel()
 	c.cfg.CatchUp(ctx)
 	in := c.newInspector()
-	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
+	concerns := in.cluster.Concerns(m, in.Node)
+	unfinished := "" // why a check has no result
 	promotion, ports := make(chan []readiness.Blocker, 1), make(chan []readiness.Blocker, 1)
 	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
@@ -99,7 +100,7 @@ func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []rea
 	return all
 }
 
-// weight returns Fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
+// weight returns Fatal if the start is sure to fail. A third-party agent may start successfully although its validation fails.
 func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Weight {
 	if d.Check != readiness.Validation || f.Verdict != readiness.Faulty || d.Runs {
 		return readiness.Harmful
@@ -110,7 +111,7 @@ func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Wei
 	return readiness.Harmful
 }
 
-// lastKnownBlockers returns the open problems of a node that has not finished its checks. They may be fixed, so none is fatal.
+// lastKnownBlockers stands in for a node's unfinished checks with its open problems. These may be stale, so none is fatal.
 func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Blocker {
 	all := []readiness.Blocker{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
 	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)

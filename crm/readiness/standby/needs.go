@@ -23,13 +23,14 @@ const needsTimeout = turnTimeout + 5*time.Second
 
 // needs is what one running resource uses.
 type needs struct {
-	Ports             []netip.AddrPort  `json:",omitempty"`
-	Modules, Programs []string          `json:",omitempty"`
-	Owners            map[string]string `json:",omitempty"` // UIDs by name
-	Groups            map[string]string `json:",omitempty"`
-	// Persons reports that the service needs the accounts of all Owners, as a mail server does.
+	Ports             []netip.AddrPort `json:",omitempty"`
+	Modules, Programs []string         `json:",omitempty"`
+	// Owners and Groups map the names of the owners of the files on its file system to their UIDs and GIDs.
+	Owners map[string]string `json:",omitempty"`
+	Groups map[string]string `json:",omitempty"`
+	// Persons is true if even the human users among the Owners need an account on the standby, as for a mail server.
 	Persons bool `json:",omitempty"`
-	// DefaultRoute reports that the node of a virtual IP has one.
+	// DefaultRoute is true if the resource is a virtual IP, and its node has a default route.
 	DefaultRoute bool `json:",omitempty"`
 }
 
@@ -38,7 +39,7 @@ type needsReply struct {
 	err   error
 }
 
-// needs returns what the resources that run here use, for another node.
+// needs answers a standby's request: it returns what each resource that runs on this node uses, by resource ID.
 func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, error) {
 	all := map[string]needs{}
 	collect := func(ctx context.Context) {
@@ -82,7 +83,7 @@ func needsOf(ctx context.Context, t readiness.ActiveResource, listeners []footpr
 	return n
 }
 
-// withNeeds adds to the finding of a validation what this node lacks.
+// withNeeds turns a validation that has found no fault into a fault if this node lacks something that the active node uses.
 func (in *inspector) withNeeds(ctx context.Context, d readiness.Task, found readiness.Finding) readiness.Finding {
 	noObjection := found.Verdict == readiness.Passed || found.Verdict == readiness.NotChecked
 	if d.Peer == "" || !noObjection {
@@ -131,10 +132,10 @@ func missingSoftware(ctx context.Context, n needs, active string) (lacks []strin
 	return lacks
 }
 
-// firstPerson is UID_MIN of login.defs(5). Most services do not need the account of a person who has left a file.
+// firstPerson is UID_MIN of login.defs(5), where human users begin. Most services work without the account of such a user.
 const firstPerson = 1000
 
-// otherOwners describes the owners of shared files that are missing here, or have another UID. otherGroups is alike.
+// otherOwners describes the users that own shared files on the active node, but are missing here or have another UID.
 func otherOwners(n needs, active string) (lacks []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.Owners)) {
 		there, _ := strconv.Atoi(n.Owners[name])
@@ -163,8 +164,8 @@ func otherGroups(n needs, active string) (lacks []string) {
 	return lacks
 }
 
-// missingRoute reports that only the active node has a default route, unless a resource or script may add one. A drill
-// cannot find that, because the nodes need no router to reach each other.
+// missingRoute reports a virtual IP whose active node has a default route while this node has none, unless a resource or script
+// may add the route. A failover drill would not notice this, because the nodes reach each other without a router.
 func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
 	lacksRoute := func(f readiness.VirtualIP) bool {
 		return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address)
@@ -175,7 +176,8 @@ func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
 	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}
 }
 
-// takenPorts describes the resource's ports that another program has bound here. A constraint may stop the cluster's own first.
+// takenPorts describes the resource's ports that another program has bound on this node. It ignores ports that cluster resources
+// have bound, because a constraint may stop those resources before the failover.
 func (in *inspector) takenPorts(n needs, d readiness.Task) (lacks []string) {
 	if n.Ports == nil || d.Runs {
 		return nil

@@ -19,7 +19,7 @@ const (
 	probesPerWindow = 4
 )
 
-// target is an address of a node. limited says that the node's firewall counts connections.
+// target is the address to probe and its node. limited is true if the node's firewall limits the rate of connections.
 type target struct {
 	node    string
 	address netip.Addr
@@ -29,7 +29,7 @@ type target struct {
 // pacer limits the rate of the probes to one node, and lets its ports take turns. The zero value is ready.
 type pacer struct {
 	mu    sync.Mutex
-	sent  []time.Time
+	sent  []time.Time // when each probe within limitWindow was sent
 	ports map[string]*pacedPort
 }
 
@@ -67,7 +67,7 @@ func (p *pacer) pace(name string, send func() readiness.Reply) readiness.Reply {
 	}
 	port := p.ports[name]
 	port.wanted = time.Now()
-	othersTurns := time.Duration(len(p.ports)-1) * limitWindow / probesPerWindow
+	othersTurns := time.Duration(len(p.ports)-1) * limitWindow / probesPerWindow // the time needed to probe all other ports once
 	if len(p.sent) < probesPerWindow && time.Since(port.sent) >= othersTurns {
 		port.sent, p.sent = time.Now(), append(p.sent, time.Now())
 		p.mu.Unlock()

@@ -26,7 +26,7 @@ const firstEphemeral = 32768
 type socket struct {
 	readiness.Port
 	owner owner
-	// atAddress reports that it takes what is sent to the virtual IP.
+	// atAddress is true if the socket receives packets for the virtual IP: it is bound to that address or to a wildcard.
 	atAddress bool
 }
 
@@ -36,14 +36,14 @@ type owner int
 const (
 	somethingElse  owner = iota // another service, or the machine's administration
 	unmanaged                   // a program outside the cluster, a container's proxy, systemd or the kernel
-	boundToAddress              // a program that no constraint ties to it, and that may bind every address
+	boundToAddress              // a program bound to the address but not tied to it by a constraint; it may bind all addresses
 	behindAddress               // a resource that a constraint ties to the address, or a proxy that is bound to it
 )
 
-// proxies listen on behalf of others. systemd and the kernel have no name.
+// proxies are programs that listen on behalf of others. The empty name stands for systemd and the kernel.
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
-// TCPPorts returns the TCP client ports of a virtual IP, as its holder sees them.
+// TCPPorts returns the TCP client ports of a virtual IP. It asks the node that has the address.
 func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
 	return portsRoute.Local(c.cfg.Node, c.tcpPorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
 }
@@ -74,7 +74,7 @@ func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.A
 	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
 		return s // fail2ban would shut out a node that keeps connecting to SSH
 	}
-	var holders []string
+	var holders []string // the resources that the socket belongs to
 	for _, t := range running {
 		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == s.Number {
 			s.Server = cmp.Or(s.Server, server.Kind)
@@ -95,7 +95,7 @@ func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.A
 	return s
 }
 
-// virtualServices reads the ports of an address from the configurations of the directors. Their monitors report a mistake.
+// virtualServices returns the ports that LVS directors forward for the address. It ignores errors, which their monitors report.
 func virtualServices(a readiness.Address) (ports []readiness.Port) {
 	for _, params := range a.Directors {
 		file, _ := os.ReadFile(params["config"])
@@ -127,8 +127,8 @@ func asksForPage(spec check.Spec) bool {
 	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
 }
 
-// checkedPorts returns the client ports that health checks name. It skips a page that shows who is primary, which is
-// likely to be a manager's. It also skips port 80 if the check uses another port, because 80 is the templates' default.
+// checkedPorts returns the client ports that health checks name. It skips an HTTP check for the primary, whose port is likely
+// that of a database manager's API. It also skips port 80 if the check overrides the port, as 80 is only the templates' default.
 func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 	for number, own := range a.Checks {
 		spec := specAt(a, number)
@@ -197,8 +197,9 @@ func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports
 	return ports
 }
 
-// guessPorts returns the ports of the likeliest [owner], and those of a web server outside the cluster, which is likely
-// to be a reverse proxy. Of other programs' UDP ports only DNS counts, because a time server binds every address.
+// guessPorts guesses the client ports from the open sockets. It takes the ports of the likeliest kind of [owner], and those of a
+// web server outside the cluster, which is probably a reverse proxy. UDP ports of programs that are not tied to the address count
+// only for DNS, because an NTP server, for example, binds every address.
 func guessPorts(open []socket) (ports []readiness.Port) {
 	served := unmanaged
 	for _, s := range open {
@@ -208,7 +209,8 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 	}
 	for _, s := range open {
 		isWeb, isDNS := isWebPort(s.Port), s.Number == 53 && served != behindAddress
-		isUsed := s.owner == behindAddress || s.owner != somethingElse && (isDNS || !s.UDP && (isWeb || s.owner == served))
+		looksLikeService := isDNS || !s.UDP && (isWeb || s.owner == served)
+		isUsed := s.owner == behindAddress || s.owner != somethingElse && looksLikeService
 		if s.owner > unmanaged || isWeb || isDNS || s.Server != "" && s.Server != servers.Other {
 			s.Certainty = readiness.Likely
 		}
@@ -219,8 +221,9 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 	return ports
 }
 
-// withHistory copies the history of the ports in before to those in now. It also keeps a guessed port that used to answer, since
-// a dead server has no sockets, unless an equally likely port replaces it. Only a new port replaces 80 or 443.
+// withHistory returns the current ports (now) with the history that they had in the last round (before). It also keeps a guessed
+// port that used to answer and has vanished, because a dead server has no sockets. Such a port is dropped if an equally likely
+// port exists; for 80 and 443, that port must also be new.
 func withHistory(before, now []readiness.Port) []readiness.Port {
 	all := slices.Clone(now)
 	for _, old := range before {

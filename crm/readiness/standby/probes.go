@@ -19,8 +19,8 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file has the probes that a node sends on behalf of the holder of a virtual IP. Each request names a resource and
-// not an address, so that a node can be made to connect only to the cluster's own addresses.
+// This file has the probes that a node sends on behalf of the node that holds a virtual IP (the holder). Each request names a
+// resource rather than an address, so that a node can be made to connect only to the cluster's own addresses.
 
 const (
 	probeTimeout = 5 * time.Second
@@ -31,20 +31,20 @@ const (
 type probeRequest struct {
 	Resource string
 	Ports    []readiness.Port
-	// Limited reports that the holder's firewall counts connections.
+	// Limited is true if the holder's firewall limits the rate of connections, so that probes must be paced.
 	Limited bool
 }
 
 type probeResponse struct {
 	Replies []readiness.Reply
-	// OnNIC reports that the node has the address too, and not as a real server of LVS.
+	// OnNIC is true if the probing node also has the address on a NIC, which is a conflict. An LVS real server does not count.
 	OnNIC bool
 }
 
 func (h *localAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	request := probeRequest{h.Resource, ports, node != h.Node && footprint.CountsConnections()}
+	request := probeRequest{Resource: h.Resource, Ports: ports, Limited: node != h.Node && footprint.CountsConnections()}
 	return probeRoute.Local(h.cfg.Node, h.probePorts).Ask(ctx, h.cfg.Peers, node, request)
 }
 
@@ -53,7 +53,7 @@ func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse
 	if err != nil {
 		return probeResponse{}, err
 	}
-	got := probeResponse{make([]readiness.Reply, len(q.Ports)), a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
+	got := probeResponse{Replies: make([]readiness.Reply, len(q.Ports)), OnNIC: a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
 	var running sync.WaitGroup
 	for i, p := range q.Ports {
 		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, target{a.Node, a.Address, q.Limited}, p) })
@@ -90,7 +90,7 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 	return readiness.Reply{Outcome: readiness.Accepted}
 }
 
-// probeThroughDirector probes from a real server of LVS, which has the address itself, so a plain connection would not leave it.
+// probeThroughDirector probes from an LVS real server. That has the virtual IP locally, so a plain connection would stay on it.
 func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
 	if p.UDP {
 		return readiness.Reply{Error: "the other node has that address too"}
@@ -110,11 +110,11 @@ type visitRequest struct {
 	Questions []client.Question
 	// Own replaces the virtual IP with the node's own address in that network.
 	Own bool `json:",omitempty"`
-	// Ignored takes a key that release 1.3.0 sends, because a request with an unknown key is refused.
+	// Ignored accepts a JSON key that release 1.3.0 sends. Without this field, such a request would be refused.
 	Ignored bool `json:"MayKnock,omitempty"`
 }
 
-// Visit has a node ask a virtual IP. It returns an answer for each question.
+// Visit has the given node connect to a virtual IP as a client. It returns one answer for each question (a port to try).
 func (c *Checker) Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error) {
 	return c.visitFrom(ctx, node, visitRequest{Resource: resource, Questions: questions})
 }
@@ -139,7 +139,8 @@ func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, e
 	var running sync.WaitGroup
 	for i, q := range v.Questions {
 		running.Go(func() {
-			if answers[i].Port = q.Port; q.HTTP || q.TLS {
+			answers[i].Port = q.Port
+			if q.HTTP || q.TLS {
 				answers[i] = client.Ask(ctx, a.Address, q)
 			} else if err := client.Touch(ctx, netip.AddrPortFrom(a.Address, q.Port)); err != nil {
 				answers[i].Refusal = err.Error()
@@ -150,7 +151,7 @@ func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, e
 	return answers, ctx.Err()
 }
 
-// ownAddress is this machine's address in the network of a virtual IP, or else the one at which a peer has asked it.
+// ownAddress returns this machine's own address in the network of a virtual IP, or else the one at which the request arrived.
 func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
 	around, _ := netquery.Around(virtual) // after an error the list is empty
 	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
@@ -175,8 +176,8 @@ type standbyRequest struct {
 
 // standbyResponse is what the standby sees itself. The holder adds the replies, by probing the standby's address Own.
 type standbyResponse struct {
-	Own     netip.Addr // the standby's firewall counts connections
-	Limited bool
+	Own     netip.Addr
+	Limited bool // the standby's firewall limits the rate of connections
 	Ports   []readiness.StandbyObservation
 }
 
@@ -228,7 +229,7 @@ func (c *Checker) saveHandover(q standbyRequest) {
 	c.handovers[q.Resource] = q
 }
 
-// takeHandover returns and forgets that history. It clears Visited, because each node has a firewall of its own.
+// takeHandover returns and deletes the history that saveHandover has kept. It clears Visited, as each node has its own firewall.
 func (c *Checker) takeHandover(a readiness.Address) (ports []readiness.Port) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

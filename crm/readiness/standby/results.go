@@ -34,14 +34,14 @@ type entry struct {
 	finding readiness.Finding
 	// inconclusive reports that the last attempt had no result, or that there has been none.
 	inconclusive bool
-	// fault is nil unless the last result is a fault. It is announced once it has lasted, and is then confirmed.
+	// fault is nil unless the last result is a fault. confirmed is set once the fault has lasted long enough to be reported.
 	fault        *problem.Problem
 	confirmed    bool
 	failingSince time.Time
-	// waited is for how long there has been no result, while there could have been one.
+	// withoutResult is how long the check has had no result, leaving out the times when a node was absent.
 	waited  time.Duration
 	running int // attempts that have not ended
-	// took is the length of the last attempt with a result, without its agent's validation.
+	// lastDuration is how long the last attempt with a result took, not counting the agent's validate-all.
 	took     time.Duration
 	watchdog *watchdog // of the last attempt
 }
@@ -52,8 +52,8 @@ type resultTable struct {
 	entries map[checkID]*entry
 }
 
-// assign replaces the checks of one group with tasks, whose values are titles. A new entry takes over its problem from
-// inherited, which are those of the daemon's previous run.
+// assign replaces the entries of one group of checks with tasks, which maps each check to its service's title. A new entry starts
+// with its problem from inherited, the problems that were open before the daemon restarted.
 func (t *resultTable) assign(node string, group func(readiness.Check) bool, tasks map[checkID]string, inherited []problem.Problem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -123,7 +123,7 @@ func (e entry) stalls() bool {
 	return since != nil && time.Since(*since) > max(stallsAfter, 2*e.took)
 }
 
-// isDue reports whether a round with this trigger runs the check. One that hangs is rarely repeated: it may hang a peer too.
+// isDue reports whether a round with this trigger runs the check. A hung check is rarely repeated, as it may hang a peer too.
 func (e entry) isDue(why trigger) bool {
 	switch {
 	case why == userRequest:
@@ -145,9 +145,9 @@ func (e *entry) record(f readiness.Finding, why trigger) {
 	f.At = time.Now()
 	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
 	switch {
-	case f.Verdict == readiness.Overdue && why == userRequest:
+	case f.Verdict == readiness.Overdue && why == userRequest: // report it as a problem at once
 		e.finding, e.waited = f, readiness.ExpiresAfter
-	case f.Verdict == readiness.Overdue: // the machine may just have paused
+	case f.Verdict == readiness.Overdue: // report it after confirmAfter: the machine may only have paused
 		e.finding, e.waited = f, max(e.waited, readiness.ExpiresAfter-confirmAfter)
 	case !e.inconclusive:
 		e.finding, e.waited = f, 0

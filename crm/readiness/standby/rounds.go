@@ -18,8 +18,8 @@ import (
 const (
 	// tick is how long the CIB must be unchanged before new checks run.
 	tick = time.Second
-	// checkInterval and confirmAfter together announce a fault within five minutes. A fault that is gone sooner, such as an edit
-	// that is copied at once, pages nobody.
+	// All checks run every checkInterval, and a fault becomes a problem once it has lasted for confirmAfter: within five minutes in
+	// all. A shorter fault, such as an edited file that is copied to the other node at once, raises no alert.
 	checkInterval = 3 * time.Minute
 	confirmAfter  = time.Minute
 	// warmUp replaces confirmAfter for the checks of addresses. A server also gets that long to answer after its address arrives.
@@ -28,9 +28,9 @@ const (
 	recheckInterval = 10 * time.Second
 	// backoffFactor is how many times its own duration a round delays the next one.
 	backoffFactor = 3
-	// minReadTimeout is the least time that a check gets for reading files. It ends before "crm health --check" does.
+	// minReadTimeout is the least time that a check gets for reading files. It is shorter than "crm health --check" waits.
 	minReadTimeout = 5 * time.Second
-	// stallsAfter is the least time after which a check that is still running no longer counts with its last result.
+	// stallsAfter is the least time for which a check must be running before its previous result is considered stale.
 	stallsAfter = time.Second
 )
 
@@ -57,7 +57,7 @@ func requestRound(requests chan<- request, why trigger) <-chan struct{} {
 	r := request{why, make(chan struct{})}
 	select {
 	case requests <- r:
-	default: // the caller gets the last results
+	default: // the queue is full: the caller will time out and use the last results
 	}
 	return r.done
 }
@@ -78,7 +78,7 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff 
 		case <-ticker.C:
 		}
 		why, began, current := cibChanged, time.Now(), c.cfg.CIB()
-		hasSettled := current == previous && current != checked
+		hasSettled := current == previous && current != checked // changed, then stable for one tick
 		previous = current
 		switch {
 		case began.Before(notBefore), !c.cfg.HasLease():
@@ -155,7 +155,7 @@ func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 	return in
 }
 
-// assignTasks enters this round's checks in the table, and returns them. Those that hang come last, to delay no others.
+// assignTasks enters this round's checks in the result table and returns them, with those that hung before at the end.
 func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
@@ -187,7 +187,8 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 		c.recoverPanic(func() { f = in.check(ctx, d) })
 		c.results.mu.Lock()
 		defer c.results.mu.Unlock()
-		if e.running--; ctx.Err() == nil {
+		e.running--
+		if ctx.Err() == nil {
 			e.record(f, why)
 		}
 		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
@@ -212,9 +213,9 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 // watchdog fires when a check is overdue.
 type watchdog struct {
 	*time.Timer
-	// forFiles is how long the check may take from when it only reads files.
+	// forFiles is the time limit for the last phase of a check, in which it only reads files.
 	forFiles time.Duration
-	// since is when the check began, or went on after its agent's validation. It is nil before that, and after the end.
+	// since is when the check began, not counting the agent's validate-all. It is nil until then, and after the check ends.
 	since atomic.Pointer[time.Time]
 }
 
@@ -234,7 +235,7 @@ func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
 	return w
 }
 
-// readsFiles switches to the shorter limit, as the rest of the check waits for no agent. It does nothing on a nil watchdog.
+// limitToFileReads restarts the timer with the shorter limit, once a check no longer waits for an agent. w may be nil.
 func (w *watchdog) readsFiles() {
 	if w != nil {
 		w.Reset(w.forFiles)

@@ -48,7 +48,7 @@ var (
 // roundTimeout bounds the wait for a node's round, which goes on afterwards.
 const roundTimeout = time.Minute
 
-// replyMargin is the time that each node on the way reserves from a deadline to send its own answer.
+// replyMargin is subtracted from a deadline before it is passed on, to leave this node the time to send its own answer.
 const replyMargin = 400 * time.Millisecond
 
 // withDeadline passes the deadline of ctx in the query of a path, which earlier releases ignore.
@@ -57,7 +57,7 @@ func withDeadline(ctx context.Context, path string) string {
 	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - replyMargin).Milliseconds())
 }
 
-// obeyingDeadline is the other end of [withDeadline].
+// obeyingDeadline limits the context of a request to the deadline that [withDeadline] has put into its query.
 func obeyingDeadline(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // earlier releases give none
@@ -79,7 +79,7 @@ type Report struct {
 	Error string
 }
 
-// unfinished returns the finding that stands for all checks that a node has not run.
+// uncheckedNode returns a finding without a key, which says that none of the node's checks has a result.
 func unfinished(node, why string) readiness.Finding {
 	return readiness.Finding{Node: node}.With(readiness.Unanswered, why)
 }
@@ -89,7 +89,7 @@ func Gaps(reports []Report) []readiness.Finding {
 	return With(reports, readiness.Unanswered, readiness.Hung, readiness.Overdue)
 }
 
-// With returns the findings that have one of some verdicts. A node that has checked nothing is unanswered.
+// With returns the findings that have one of the given verdicts. A report with an Error counts as one Unanswered finding.
 func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Finding) {
 	for _, r := range reports {
 		if r.Error != "" {
@@ -125,8 +125,9 @@ func (c *Checker) AdminHandler() http.Handler {
 	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
-// checkNow runs all checks of this node. One that has not ended when ctx does keeps its last result. It counts as unanswered
-// instead if it stalls, or if it is about an address, which is slow only if packets are lost or a server hangs.
+// checkNow runs all checks of this node. A check that is still running when ctx ends is reported with its previous result. But it
+// is reported as unanswered if it is much slower than usual, or if it probes an address: probes are slow only if packets are lost
+// or a server hangs.
 func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.HasLease() {
 		return Report{}, errors.New("it has no contact with a DC")
@@ -170,7 +171,7 @@ func (c *Checker) Everywhere(ctx context.Context) []Report {
 	})
 }
 
-// Cluster has all nodes run their checks now, through a running daemon. It returns before ctx ends, with the last results of slow checks.
+// Cluster asks the daemon to run the checks of all nodes now. It returns before ctx ends, with the old results of slow checks.
 func Cluster(ctx context.Context, c *api.Client) (all []Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout+5*time.Second)
 	defer cancel()

@@ -35,13 +35,13 @@ type Config struct {
 	CIB  func() *cib.CIB
 	// CatchUp waits until CIB has the change that the user may just have made.
 	CatchUp func(context.Context)
-	// HasLease reports whether this node has a lease, so that its CIB is current.
+	// HasLease reports whether this node has a lease, meaning that it is in contact with the leader and its CIB is current.
 	HasLease func() bool
 	// Announced returns the open problems of the history, including those of an earlier run of the daemon.
 	Announced func() []problem.Problem
 	// FullRunDir measures /run, and returns its problem if it is full.
 	FullRunDir func() []problem.Problem
-	// Lookup finds agents. They get their secrets, and do not pass the Gate.
+	// Lookup finds an agent. The agent gets the resource's secrets, and its operations do not go through the Gate.
 	Lookup  Lookup
 	Native  func(resources.AgentID) bool // reports whether an agent is Systole's own
 	Gate    *Gate
@@ -53,8 +53,8 @@ type Config struct {
 	Reload func(ctx context.Context, resource string) error
 	// Promotion returns the reasons not to switch the primaries of databases in a move.
 	Promotion func(context.Context, readiness.Move) []readiness.Blocker
-	// Responders returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
-	// those that a pair ignores in a takeover, as it does every third machine.
+	// Responders returns the MAC addresses of other machines that answer for the virtual IP with these parameters. proxies are
+	// those that may be routers doing proxy ARP; a two-node cluster ignores them when it decides on a takeover.
 	Responders func(ctx context.Context, params map[string]string) (macs, proxies []string)
 	// Fence runs a fence device, without passing the Gate.
 	Fence Fencer
@@ -67,9 +67,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Checker checks that this node could take over. Make it with [New], serve its handlers, and call [Checker.Run] once. [Checker.Problems]
-// has the faults that the periodic rounds have confirmed, and [Checker.Everywhere] asks all nodes for a round now. It never starts a
-// resource, and is safe for concurrent use.
+// Checker checks that this node could take over. Make it with [New], serve its handlers, and call [Checker.Run] once. It is safe
+// for concurrent use. [Checker.Problems] returns the confirmed faults; [Checker.Everywhere] runs all nodes' checks now.
 type Checker struct {
 	cfg      Config
 	results  resultTable
@@ -84,10 +83,10 @@ type Checker struct {
 	devicesChecked time.Time
 	lastCIB        *cib.CIB
 	searched       *dataSearch
-	// Only the address rounds use this. It is by resource.
+	// addresses has this node's virtual IPs by resource ID. Only the address rounds use it.
 	addresses map[string]*localAddress
 
-	mu        sync.Mutex                     // for the rest
+	mu        sync.Mutex                     // guards the following maps
 	collected map[string][]readiness.Finding // by node
 	handovers map[string]standbyRequest      // by resource
 	pacers    map[string]*pacer              // by node
@@ -154,8 +153,9 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 }
 
-// ageResults adds one interval to the time for which each check has had no result. Counting intervals means that a pause of the
-// machine expires nothing. While a node is absent, which explains a missing result, only checks that hang age.
+// ageResults adds one interval to the time for which each check has had no result. It counts intervals instead of reading the
+// clock, so that a pause of the machine expires nothing. While a node is offline, missing results are expected, and only hung
+// checks age.
 func (c *Checker) ageResults() {
 	isComplete := c.cfg.HasLease()
 	for r := range command.Records(c.cfg.CIB()) {

@@ -13,11 +13,12 @@ import (
 // This file checks that a standby LVS director gets a copy of the connection table. The active director sends test
 // messages to the multicast group of the IPVS sync daemons, and the standby reports whether they arrive.
 
-// checkSync adds that result to the finding about a standby's ports, unless that is a fault already or has no result.
+// checkSync adds the result of that test to ports, the finding about standby s. It skips the test if ports is already a fault.
 func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
 	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
 	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })
-	if !isForwarded || !syncs || !s.Directs || ports.Verdict != readiness.Passed && ports.Verdict != readiness.NotChecked {
+	portsAreFine := ports.Verdict == readiness.Passed || ports.Verdict == readiness.NotChecked
+	if !isForwarded || !syncs || !s.Directs || !portsAreFine {
 		return ports
 	}
 	socket, err := openSync(table.Master)

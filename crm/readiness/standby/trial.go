@@ -29,9 +29,9 @@ type trial struct {
 // reader is a resource that reads one of the changed files.
 type reader struct {
 	readiness.Workload
-	// fault is what its test has last found; "" if nothing.
+	// fault is the error of its last validation; "" if that has passed.
 	fault string
-	// needsReload reports that it runs with the old files, and needsStart that only a restart applies all changes.
+	// needsReload is true if it is running with the old files. needsStart is true if a reload would not apply all changes.
 	needsReload, needsStart bool
 }
 
@@ -50,7 +50,7 @@ func (c *Checker) Try(ctx context.Context, paths []string) (samefiles.Trial, err
 		if !t.touches(files) && !t.touches(w.Listed) {
 			continue
 		}
-		// The list of a group does not say which member reads a file. A database has named its own.
+		// A file in same-files may be read by any server of the group, except a database, whose files are all known.
 		loads := t.touches(files) || readiness.IsServer(w.Agent) && w.Server.Kind != servers.Database
 		r := reader{Workload: w, needsReload: w.Runs && loads, needsStart: t.touches(s.Settings())}
 		if r.fault, err = t.test(ctx, w); err != nil {
@@ -81,8 +81,8 @@ func (t *trial) test(ctx context.Context, w readiness.Workload) (fault string, _
 	return "", nil
 }
 
-// Adopt validates all readers with the new files, and only then reloads them. A resource that failed before the copy
-// does not prevent it, because the copy may be half of the repair.
+// Adopt validates all readers with the new files, and only then reloads them. It returns an error if the copy has broken one. A
+// resource that failed validation before the copy too is no error, because the copy may be only a part of its repair.
 func (t *trial) Adopt(ctx context.Context) (notes []string, _ error) {
 	if err := t.informSystemd(ctx); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (t *trial) load(ctx context.Context, r reader) (note string, _ error) {
 	return fmt.Sprintf("Reloaded %s on %s.", r.Resource, t.Node), nil
 }
 
-// Revert implements samefiles.Trial.
+// Revert reloads the resources that Adopt has reloaded, after the old files have been restored.
 func (t *trial) Revert(ctx context.Context) error {
 	errs := []error{t.informSystemd(ctx)}
 	for _, resource := range t.reloaded {

@@ -31,7 +31,8 @@ func (in *inspector) unitTasks() (tasks []readiness.Task) {
 	return tasks
 }
 
-// checkMonitored checks that a unit has a recurring monitor, and is not just an umbrella for other units.
+// checkMonitored checks that a unit has a recurring monitor, and that it does more than group other units, as Debian's
+// postgresql.service does. Such a unit stays active when the real server dies.
 func (in *inspector) checkMonitored(ctx context.Context, d readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ type usageReply struct {
 	err error
 }
 
-// open returns a resource as this machine has it.
+// open returns the server of a resource as it is installed on this machine.
 func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
 	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
 	if i < 0 {
@@ -40,7 +40,8 @@ func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, erro
 	return s.Usage(ctx)
 }
 
-// localAndActive returns the local server, and its usage on the active node (asked once in a round; empty from an older release).
+// localAndActive returns the local server, and what the same server uses on the active node. The active node is asked once per
+// round. If it runs an older release that cannot answer, the usage is empty.
 func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usage.Server, usage.Usage, error) {
 	in.watchdog.readsFiles()
 	there, known := in.usages[d.Resource]
@@ -94,12 +95,12 @@ func (in *inspector) compareVersions(ctx context.Context, d readiness.Task) read
 	return f.With(readiness.Passed, "")
 }
 
-// Upgrading implements samefiles.Services. Either node may be the standby.
+// Upgrading describes how the package versions of two nodes differ, or returns "". It asks both, as either may be the standby.
 func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	route := skewRoute.Local(c.cfg.Node, c.packageSkew)
-	forward, _ := route.Ask(ctx, c.cfg.Peers, to, from) // the check of the versions reports an error
+	forward, _ := route.Ask(ctx, c.cfg.Peers, to, from) // the Versions check reports any error
 	backward, _ := route.Ask(ctx, c.cfg.Peers, from, to)
 	return cmp.Or(forward, backward)
 }
@@ -118,7 +119,7 @@ func (c *Checker) packageSkew(ctx context.Context, active string) (string, error
 	return "", nil
 }
 
-// Files implements samefiles.Services.
+// Files returns the patterns of the configuration files that the resources' units read. It implements samefiles.Services.
 func (c *Checker) Files(ctx context.Context, resources []string) (patterns []string, _ error) {
 	in := c.newInspector()
 	for _, id := range resources {

@@ -17,7 +17,7 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file finds a server's configuration, and the paths in it.
+// This file finds a server's configuration files, and the paths and certificates that they refer to.
 
 // housekeeping are the configuration files of a package that its server does not read.
 var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
@@ -25,7 +25,8 @@ var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/
 // perMachine are the files of which each machine has its own.
 var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
 
-// Files returns patterns for the files that must be alike on all nodes: those the unit reads, and its package's configuration.
+// Files returns patterns for the files that must be identical on all nodes: those that the unit reads at its start and, for a
+// server that Systole does not know, the configuration files of its package.
 func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 	candidates := slices.Clone(s.unit.Settings)
 	for _, path := range s.unit.Commands {
@@ -53,7 +54,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 	}), nil
 }
 
-// Reads returns the patterns for all that the server loads: its configuration, and the files that this names.
+// Reads returns patterns for all files that the server loads: its configuration, and the files which the configuration names.
 func (s Server) Reads(ctx context.Context) ([]string, error) {
 	files, err := s.Files(ctx)
 	if err != nil {
@@ -68,7 +69,7 @@ func (s Server) Reads(ctx context.Context) ([]string, error) {
 	return append(files, s.Config...), err
 }
 
-// Settings returns the files that only a start reads.
+// Settings returns the unit's files that are read only at a start, so that a reload does not apply changes to them.
 func (s Server) Settings() []string { return s.unit.Settings }
 
 func isInvalidPattern(path string) bool {
@@ -107,7 +108,7 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 			continue
 		}
 		edited = later(edited, text.Modified)
-		if bytes.HasPrefix(text.Contents, []byte("#!")) { // a script may make what it names
+		if bytes.HasPrefix(text.Contents, []byte("#!")) { // skip scripts, which may create the paths that they name
 			continue
 		}
 		for _, word := range samefiles.Words(text.Contents) {
@@ -130,7 +131,7 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 
 // certificatesIn returns the .pem files of a directory in /etc, for a server that loads all of them, as HAProxy does.
 func (s Server) certificatesIn(dir string) []string {
-	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil { // /etc/ssl/certs has the authorities
+	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil { // /etc/ssl/certs has only CAs
 		return nil
 	}
 	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing

@@ -23,16 +23,16 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file compares a standby with the active node: files, certificates, permissions. What is wrong on both is ignored.
+// This file finds what a standby lacks compared with the active node: files, certificates, permissions and disk space.
 
 const (
-	// expiresSoon leaves time for a node that renews its own certificates.
+	// expiresSoon is how close to its expiry a certificate is reported. A node that renews its own does so well before that.
 	expiresSoon  = 7 * 24 * time.Hour
 	minFreeBytes = 1 << 20
 )
 
-// Lacks lists what this machine lacks of the usage there, on the node active, as clauses that continue "On b, ". A path
-// counts only if this machine's own configuration names it too.
+// Lacks lists what this machine lacks, given there, the server's usage on the node named active. Each result is a clause that
+// completes the sentence "On NODE, ...". A path counts only if this machine's own configuration names it too.
 func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
 	named, edited, err := s.configuredPaths(ctx)
 	if err != nil {
@@ -85,18 +85,18 @@ func isEmpty(dir string) bool {
 	return err == io.EOF
 }
 
-// isOutdated reports whether the local certificate expires soon, while the active node has a much newer one.
+// isOutdated reports whether the local certificate expires soon, while the active node's is valid for ten times as long.
 func isOutdated(own, theirs time.Time) bool {
 	return !own.IsZero() && own.Before(theirs) && time.Until(own) < min(expiresSoon, time.Until(theirs)/10)
 }
 
-// missedReload reports whether both nodes have got a change, and only the active one has loaded it.
+// missedReload reports whether the configuration has changed on both nodes, but only the active node's server has reloaded it.
 func missedReload(here, there Usage) bool {
 	changedOnBoth := here.Edited.After(here.Loaded) && there.Edited.After(here.Loaded)
 	return changedOnBoth && here.Edited.Before(time.Now()) && !there.Edited.After(there.Loaded)
 }
 
-// fullDisk names the first of the server's directories in which it could not write.
+// fullDisk returns a message about the first of the server's local directories whose file system is out of space or inodes.
 func (s Server) fullDisk(paths []string) []string {
 	for _, dir := range slices.Concat([]string{"/var/log"}, s.unit.Made, paths) {
 		var disk unix.Statfs_t
@@ -111,7 +111,7 @@ func (s Server) fullDisk(paths []string) []string {
 	return nil
 }
 
-// accountsChecksum hashes the server's own users and passwords. It returns "" if there are none, or they fail over with the data.
+// accountsChecksum hashes the server's own user database. It returns "" if there is none, or if it is on shared storage.
 func (s Server) accountsChecksum(ctx context.Context) string {
 	listing := s.Server.Accounts
 	places := slices.Concat(s.Server.Data, s.Server.Config)
@@ -157,7 +157,7 @@ func accessTo(info fs.FileInfo) Access {
 	return a
 }
 
-// isStricter reports whether a may deny a user something that other lets it read.
+// isStricter reports whether some user who can read a directory with the access other may be unable to read it with a.
 func (a Access) isStricter(other Access) bool {
 	const groupAndOthers, others = 0o055, 0o005
 	onlyForOwner := a.Mode&others != others && a.Owner != other.Owner && other.Owner != "root" && other.Owner != ""

@@ -25,17 +25,17 @@ import (
 type Usage struct {
 	// Paths are the existing files and directories that its unit or its configuration names.
 	Paths []string
-	// Mounts are the directories among them that are file systems with some content.
+	// Mounts are those Paths that are mount points and are not empty.
 	Mounts []string
-	// Expiry has the expiry time of each certificate among them.
+	// Expiry has the expiry time of each certificate file, by path.
 	Expiry   map[string]time.Time
 	Programs []Program
 	// Access has the permissions of the directories among the paths. Groups has the groups of the server's users.
 	Access map[string]Access
 	Groups map[string][]string
-	// Accounts is a checksum of its own users and their passwords.
+	// Accounts is a checksum of the users and passwords that the server keeps in a database of its own.
 	Accounts string
-	// Edited is the last change of its configuration, and Loaded the last time at which it may have read that.
+	// Edited is when the server's configuration last changed. Loaded is the last time that the server may have read it.
 	Edited, Loaded time.Time
 }
 
@@ -43,17 +43,17 @@ type Usage struct {
 type Machine struct {
 	Systemd systemd.Config
 	Cache   *Cache
-	// MountPoints are those of the cluster, and Except the patterns of the files that may differ.
+	// MountPoints are where the cluster mounts file systems. Except has the patterns of the files that may differ between nodes.
 	MountPoints, Except []string
 }
 
-// In returns this machine as a member of a cluster.
+// In returns a Machine with the mount points and the same-files exceptions of cluster c.
 func In(c *readiness.Cluster, cache *Cache) Machine {
 	m := Machine{Cache: cache, Except: c.Exceptions()}
 	dirs := c.MountPoints()
 	for _, dir := range dirs {
 		m.MountPoints = append(m.MountPoints, dir)
-		if parent, outside := samefiles.ResolveOutside(filepath.Dir(dir), dirs); outside { // the way there may have a link
+		if parent, outside := samefiles.ResolveOutside(filepath.Dir(dir), dirs); outside { // also add the path with links resolved
 			m.MountPoints = append(m.MountPoints, filepath.Join(parent, filepath.Base(dir)))
 		}
 	}
@@ -89,15 +89,15 @@ func (m Machine) Open(ctx context.Context, w readiness.Workload) (s Server, err 
 	return s, err
 }
 
-// isPrerequisite reports whether a path has to exist before the start, and so can be compared. That is false for what
-// the start creates, what may differ, and what is on volatile or shared storage.
+// isPrerequisite reports whether a path has to exist before the server starts, so that a standby must have it too. That is false
+// for paths that the start creates, that may differ between nodes, or that are on temporary or shared storage.
 func (s Server) isPrerequisite(path string) bool {
 	switch {
 	case !filepath.IsAbs(path), readiness.Within(path, s.unit.Made...), readiness.Covers(s.Except, path):
 		return false
 	case strings.Contains(path, "/.well-known"): // an ACME client makes it when it needs it
 		return false
-	case s.ForeignStorage && !readiness.Within(path, "/etc", "/usr"):
+	case s.ForeignStorage && !readiness.Within(path, "/etc", "/usr"): // a third-party agent may mount this path
 		return false
 	}
 	_, lasting := samefiles.ResolveOutside(path, volatile, s.MountPoints)
@@ -138,10 +138,10 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accountsChecksum(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
 	for _, path := range named {
 		switch info := s.stat(path); {
-		case info == nil:
+		case info == nil: // absent, or not needed for a start
 		case info.IsDir(), info.Mode().IsRegular() && !isOutput(path):
 			u.Paths = append(u.Paths, path)
-		default:
+		default: // the server creates this file or socket, so only its directory must exist
 			u.Paths = append(u.Paths, filepath.Dir(path))
 		}
 		if end := s.expiry(path); !end.IsZero() {

@@ -21,13 +21,13 @@ import (
 	"systole/resources/servers"
 )
 
-// This file compares the installed software of two nodes. What a running server has loaded does not matter to a start.
+// This file compares the software that is installed on two nodes, which is what the next start would run.
 
 // Program is a file with a server's code.
 type Program struct {
 	Path             string
 	Package, Version string
-	// Checksum stands for the version of a binary without a package, on one Architecture.
+	// Checksum replaces the version of a binary that is in no package. It is comparable only within one Architecture.
 	Checksum, Architecture string
 }
 
@@ -79,7 +79,7 @@ func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, e
 			paths = append(paths, path)
 		}
 	}
-	if isPackagePath(s.unit.File) && s.Server.Title == "" { // its processes may only show an interpreter
+	if isPackagePath(s.unit.File) && s.Server.Title == "" { // an unknown server may be a script: use its unit's package
 		paths = append(paths, s.unit.File)
 	}
 	return s.identify(ctx, append(paths, code.Modules...))
@@ -111,7 +111,7 @@ func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ 
 // Skew is how the software of two nodes differs, in words; "" where it does not.
 type Skew struct{ Packages, Binaries string }
 
-// Skew compares the programs that both nodes have.
+// Skew compares this node's programs with those in there, the usage on the node named active. It skips programs missing here.
 func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, error) {
 	var paths, packages, binaries []string
 	for _, p := range there.Programs {
@@ -148,7 +148,7 @@ func upstream(version string) string {
 func (s Server) release(p Program) string {
 	numbers := strings.Split(upstream(p.Version), ".")
 	switch {
-	case p.Path == s.unit.File:
+	case p.Path == s.unit.File: // keep the whole version
 	case len(numbers) == 2 && s.Server.Kind == servers.Database: // 15.4 is an update of PostgreSQL 15
 		numbers = numbers[:1]
 	default:
@@ -157,8 +157,8 @@ func (s Server) release(p Program) string {
 	return strings.Join(numbers, ".")
 }
 
-// sitePrograms returns the versions of PHP and of a local WordPress. They need special code: no process shows
-// WordPress, and each release of PHP has packages and files of other names.
+// sitePrograms returns the versions of PHP and of a locally installed WordPress. They need special code: WordPress has no process
+// of its own, and the names of PHP's packages and files change with each release.
 func (s Server) sitePrograms() (all []Program) {
 	php := cmp.Or(s.Params["php"], "/usr/bin/php")
 	if s.stat(php) != nil {

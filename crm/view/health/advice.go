@@ -16,7 +16,7 @@ import (
 
 // This file adds advice to a problem's remedy: what the agent recommends, on which node to act, and what to run.
 
-// adviseRebuild recommends a rebuild instead of a cleanup if the agent of a banned database asks for one, and then returns true.
+// adviseRebuild changes p's remedy from a cleanup to a rebuild if a failed database's agent asks for that. It returns true if so.
 func (c *finder) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 	for _, f := range bans {
 		site := c.siteOf(f)
@@ -74,7 +74,7 @@ func isOwnMount(r *status.Resource) bool {
 	return r.Config != nil && r.Instance == "" && (r.Config.Type == "Filesystem" || strings.HasSuffix(r.Config.Type, ".mount"))
 }
 
-// passwordAdvice describes how to correct the password of the fence device that a text names. It is "" if that has none.
+// passwordAdvice says how to correct the password of the fence device named in text; "" if no device with a password is named.
 func (c *finder) passwordAdvice(text string) string {
 	advice := "If the login fails, correct the password"
 	if strings.Contains(text, "Unable to obtain correct plug status") || strings.Contains(text, "Unable to connect/login") {

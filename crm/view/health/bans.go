@@ -10,7 +10,8 @@ import (
 
 // This file works out which failures ban a resource from a node, and when the ban ends.
 
-// bans returns the failures after which the resource may not run on their node. A ban counts until a retry has succeeded.
+// bans returns those failures that keep the resource from running on their node. A ban that failure-retry has lifted for another
+// attempt still counts, until that attempt has succeeded.
 func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
 	for _, f := range failed {
 		lifted := c.s.BanLifted(f.Res, f.Node)
@@ -31,7 +32,7 @@ func (c *finder) bans(failed []status.Failure) (all []status.Failure) {
 	return all
 }
 
-// briefBan is the longest failure-timeout that ends a ban before a person could help.
+// briefBan is the longest failure-timeout that counts as brief: such a ban expires before a person could react.
 const briefBan = 30 * time.Second
 
 // expiresSoon reports whether the failures of a resource on a node ban it only briefly.
@@ -42,7 +43,7 @@ func (c *finder) expiresSoon(f status.Failure) bool {
 	return counted && timeout > 0 && timeout <= briefBan
 }
 
-// allowForExpiry marks a problem as intermittent if all its bans expire soon, and as recovering unless a failure recurs.
+// allowForExpiry softens p if all bans expire soon: p becomes intermittent and, unless the failure keeps recurring, recovering.
 func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
 	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f) })
 	if len(bans) == 0 || lasting {
@@ -65,7 +66,7 @@ func (c *finder) runsAgain(f status.Failure) bool {
 // nextRetry returns when failure-retry will next start a resource after one of these failures; zero if never.
 func (c *finder) nextRetry(failed []status.Failure) (next time.Time) {
 	s := c.s
-	if len(s.DueRetries()) > 0 {
+	if len(s.DueRetries()) > 0 { // a retry is due, so use the status in which the scheduler has lifted the ban
 		s = c.schedule().plan.Placement.Status()
 	}
 	for _, f := range failed {

@@ -10,7 +10,8 @@ import (
 	"systole/resources"
 )
 
-// This file judges the health checks of servers that the cluster does not run, but whose state places a virtual IP.
+// This file reports failed health checks of servers that the cluster does not manage, but whose state decides where a virtual IP
+// runs. For example, an address may follow the primary of an externally managed database.
 
 // findFailedServerChecks must run before findOutages, because it gives the better reason why an address is down.
 func (c *finder) findFailedServerChecks() {
@@ -34,7 +35,7 @@ func (c *finder) isServerCheck(v *primitive) bool {
 // judgePrimaryCheck reports a check that should pass on exactly one node, the primary, but passes on several or on none.
 func (c *finder) judgePrimaryCheck(k catalog.Check) {
 	passing, failing := k.Nodes(resources.Passing), k.Nodes(resources.Failing)
-	name := k.Placed[0]
+	name := k.Placed[0] // the address that follows the check
 	switch {
 	case len(passing) > 1:
 		c.add(problem.Problem{
@@ -85,8 +86,8 @@ func (c *finder) judgeOrdinaryCheck(k catalog.Check) {
 		Remedy:  "Repair or start the server there; the cluster only checks it.",
 	}
 	switch {
-	case k.Nodes(resources.Passing) != nil:
-	case k.Nodes(resources.Silent) != nil:
+	case k.Nodes(resources.Passing) != nil: // it passes on another node, so this stays a warning
+	case k.Nodes(resources.Silent) != nil: // the check gets no answer, as opposed to a negative one
 		p.Kind, p.Severity = problem.Busy, problem.Critical
 		p.Summary = "The server behind " + c.index.Title(name) + " answers its check on no node"
 		p.Cause = sentences(p.Cause, "A silent server may only be busy, so it keeps the address")

@@ -13,7 +13,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds the problems of a node that is cut off: it has no quorum, or has lost the other machine of its pair.
+// This file finds the problems of a node that is cut off: it has no quorum, or has lost its peer in a two-node cluster (a pair).
+// Ride-out is the grace period after a loss of contact, during which nobody is fenced.
 
 // findWhileCutOff judges only the local resources, and then reports why the node is cut off.
 func (c *finder) findWhileCutOff() {
@@ -22,7 +23,7 @@ func (c *finder) findWhileCutOff() {
 	c.findLocalOutages()
 	c.addDependents()
 	for i := range c.found {
-		c.found[i].SeenBy = c.Node // so this node announces it
+		c.found[i].SeenBy = c.Node // makes this node send the alert
 	}
 	switch {
 	case c.waitsForPeer():
@@ -88,7 +89,7 @@ func (c *finder) addNoQuorum() {
 	if slices.Contains(c.Auxiliaries, c.Node) && p.Handling == problem.NeedsPerson {
 		p.Command, p.Remedy = "crm health", c.Node+" has no vote, and waits for the machines with data. Run %s on those."
 	}
-	if c.Node == "" {
+	if c.Node == "" { // the CIB comes from a file
 		c.add(p)
 		return
 	}
@@ -147,11 +148,11 @@ func (c *finder) addPairWaits() {
 		p.Cause = sentences(p.Cause, namesWithVerb(silent, "is", "are")+" not responding either")
 	}
 	switch {
-	case r.Failure != "":
+	case r.Failure != "": // fencing the peer has failed
 		p.Handling, p.Remedy = problem.Retrying, c.passwordAdvice(r.Failure)
-	case c.Starting, r.ByItself():
+	case c.Starting, r.ByItself(): // the wait will end without a person
 		p.Handling = problem.Recovering
-	case r.State == pair.Provisional && p.Resources == nil: // the configuration asks for this state, and the node keeps trying to reach its peer
+	case r.State == pair.Provisional && p.Resources == nil: // all runs here, without proof that the peer is off
 		p.Handling = problem.Retrying
 	case r.State == pair.Provisional && c.takingOver():
 		p.Handling = problem.Recovering
@@ -164,7 +165,7 @@ func (c *finder) addPairWaits() {
 		markRecovering(&p)
 		p.Severity = problem.Warning
 		p.Cause = rideOutCause
-	case r.Replaced():
+	case r.Replaced(): // the peer has taken over from this node
 		p.Summary = fmt.Sprintf("Node %s runs nothing, because %s has continued without it", r.Node, r.Peer)
 		p.Fix = problem.Fix{}
 	}
@@ -177,7 +178,7 @@ func (c *finder) keptByPeer(v *primitive) bool {
 	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })
 }
 
-// takingOver reports whether a machine that works without its peer still has actions to run for its takeover.
+// takingOver reports whether this node is still taking over its peer's resources. It simulates whether any actions remain.
 func (c *finder) takingOver() bool {
 	doc, err := cib.FromRoot(c.s.Source)
 	if err != nil || c.Scope == nil {

@@ -26,7 +26,7 @@ func (c *finder) findDegraded() {
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
 			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+listNames(nodes)), Nodes: nodes,
 			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the cause; %s shows what led to it."}
-		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
+		// A primary that runs alone is degraded because it has no replica. The cases below say why the replica is missing.
 		alone := c.replicated(v) && len(c.servingNodes(v)) == 1
 		failed, hasFailed := c.lookup(problem.Failed, v.name)
 		failed.Nodes = slices.DeleteFunc(slices.Clone(failed.Nodes), func(n string) bool { return slices.Contains(nodes, n) })
@@ -35,7 +35,8 @@ func (c *finder) findDegraded() {
 		why := ""
 		switch {
 		case starting != nil && (nodes == nil || alone):
-			p.Summary, p.Nodes = c.titleOf(v)+" has not started on "+listNames(starting)+" yet", append(nodes, starting...)
+			p.Summary = c.titleOf(v) + " has not started on " + listNames(starting) + " yet"
+			p.Nodes = append(nodes, starting...)
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		case alone && hasFailed && len(failed.Nodes) > 0:
 			why = "There is no replica, because " + v.name + " has failed on " + listNames(failed.Nodes)
@@ -77,8 +78,8 @@ func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
 	return nodes
 }
 
-// monitorWarnings collects the "degraded" results of a primitive's monitors that match a filter. It returns their nodes
-// and reasons, and whether waiting will not help.
+// monitorWarnings collects the "degraded" results of v's monitors for which matches is true. It returns their nodes, their
+// reasons (such as "On a: ..."), and whether one of them needs a person because waiting will not help.
 func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
 	nodesByReason := map[string][]string{}
 	for _, r := range v.instances {

@@ -48,7 +48,7 @@ func (c *finder) covers(p problem.Problem, g forecast.Group) bool {
 		return true
 	}
 	switch g.Cause.Reason {
-	case forecast.NoQuorum: // a node that has shut down is no voter any more
+	case forecast.NoQuorum: // a node that is away explains the lack of votes
 		return p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced
 	case forecast.Offline:
 		return (p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced) && p.Subject == g.Cause.Node
@@ -66,7 +66,7 @@ func (c *finder) covers(p problem.Problem, g forecast.Group) bool {
 		node, ok := c.s.Node(g.Cause.Node)
 		byFailure := ok && node.StandbyOnFail && p.Kind == problem.Failed
 		return byFailure || (p.Kind == problem.Degraded && p.Handling == problem.Deliberate && sameResources)
-	case forecast.NoPlace: // it may be about to stop with a prerequisite
+	case forecast.NoPlace: // the resource may be about to stop because something it depends on is down
 		return p.Kind == problem.Down && sameResources
 	}
 	return false
@@ -77,17 +77,18 @@ func (c *finder) handlingOf(cause forecast.Cause) problem.Handling {
 	switch cause.Reason {
 	case forecast.Standby, forecast.Maintenance, forecast.Unmanaged, forecast.Banned:
 		return problem.Deliberate
-	case forecast.Joining, forecast.Offline, forecast.NoQuorum: // a node is on its way in or out; one that is gone has its own problem
+	case forecast.Joining, forecast.Offline, forecast.NoQuorum: // a node is joining or leaving; a lost one is reported elsewhere
 		return problem.Recovering
 	case forecast.NotPromotable, forecast.Outdated, forecast.Attribute, forecast.NoPlace:
-		if c.hasRecentOperation() {
+		if c.hasRecentOperation() { // an agent may not have set its node attributes yet
 			return problem.Recovering
 		}
 	}
 	return problem.NeedsPerson
 }
 
-// briefBans returns the fail counts behind a cause that are about to expire. They can outlast the records of their operations.
+// briefBans returns the failures behind cause that ban the resource only for seconds. It builds them from the fail counts,
+// because these can outlast the records of the failed operations.
 func (c *finder) briefBans(cause forecast.Cause) (bans []status.Failure) {
 	node, known := c.s.Node(cause.Node)
 	if cause.Reason != forecast.Failed || !known {
@@ -115,12 +116,13 @@ func (c *finder) hasRecentOperation() bool {
 	return false
 }
 
-// findSharedCable warns of a pair whose virtual IP and cluster links share one cable, if its loss would block the failover.
+// findSharedCable warns if one cable carries both a virtual IP and all cluster links of a two-node cluster, and the peer would
+// not take over if that cable failed. "Proof" below means certainty that the other node is off, as after a fencing.
 func (c *finder) findSharedCable() {
 	if c.Pair == nil {
 		return
 	}
-	r, e := c.Pair, c.Pair.Exposure
+	r, e := c.Pair, c.Pair.Exposure // e.Lost is the address on that cable, and e.Kept is one on another network
 	var why string
 	switch r.Blocker(c.ev.View) {
 	case pair.NoBlocker:

@@ -35,7 +35,7 @@ func markRecovering(p *problem.Problem) {
 func (c *finder) findBlocked() {
 	for _, v := range c.primitives {
 		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool {
-			current := !c.cutOff || slices.ContainsFunc(r.Active, c.isCurrent)
+			current := !c.cutOff || slices.ContainsFunc(r.Active, c.isCurrent) // ignore outdated data about other nodes
 			return current && r.Blocked && (r.Failed || len(r.Active) > 1)
 		})
 		if i < 0 {
@@ -132,8 +132,8 @@ func (c *finder) findFailures() {
 		p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
 		wanted := slices.ContainsFunc(v.instances, c.shouldRun)
 		action, failedAttempts := c.failedTakeover(v, failed)
-		switch bans := c.bans(failed); {
-		case !c.nextRetry(bans).IsZero():
+		switch bans := c.bans(failed); { // bans are the failures that keep the resource off their node
+		case !c.nextRetry(bans).IsZero(): // banned, but the cluster will try again
 			p.Nodes = c.nodesOf(bans)
 			p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
 			c.addRetryAdvice(&p, bans)
@@ -148,13 +148,13 @@ func (c *finder) findFailures() {
 		case c.recentFailures(failed) >= recurringCount:
 			p.Summary = c.titleOf(v) + " keeps failing on " + listNames(p.Nodes)
 			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", c.index.UnitOrID(v.name), c.recentFailures(failed)))
-		case failedAttempts != nil:
+		case failedAttempts != nil: // not banned, but a failover to that node would probably fail again
 			p.Nodes = c.nodesOf(failedAttempts)
 			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, listNames(p.Nodes))
 			c.allowForExpiry(&p, failedAttempts)
-		case !c.unrecovered(failed):
+		case !c.unrecovered(failed): // the failure has healed
 			continue
-		case wanted:
+		case wanted: // the cluster is about to restart it
 			markRecovering(&p)
 		}
 		if !wanted && c.servingNodes(v) == nil { // an administrator has stopped or unmanaged it since it failed
@@ -170,7 +170,7 @@ func (c *finder) findFailures() {
 	}
 }
 
-// causesOutage reports whether a resource is the first cause of an outage that was found already.
+// causesOutage reports whether a resource is the root cause of an outage that has been reported already.
 func (c *finder) causesOutage(name string) bool {
 	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
 		outage := p.Kind == problem.Down || p.Kind == problem.Blocked || p.Kind == problem.NoPrimary
@@ -198,7 +198,7 @@ func whatFailed(f status.Failure) string {
 	}
 }
 
-// summarize is [whatFailed] for the first of some failures, with all nodes on which the same has happened.
+// summarize describes the first failure with all nodes that have the same one: "its start failed on a and b".
 func (c *finder) summarize(failed []status.Failure) string {
 	alike := lists.Filter(failed, func(f status.Failure) bool { return whatFailed(f) == whatFailed(failed[0]) })
 	return whatFailed(failed[0]) + " on " + listNames(c.nodesOf(alike))
@@ -219,7 +219,7 @@ func (c *finder) nodesOf(failed []status.Failure) (nodes []string) {
 	return sortedNodes(nodes)
 }
 
-// timesAndPids are what makes the same message of a server differ from node to node: "03:14:15.92", "[pid 653]", "[653]", "653#653".
+// timesAndPids matches the parts of a log message that differ between nodes: "03:14:15.92", "[pid 653]", "[653]", "653#653".
 var timesAndPids = regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
 
 // describeAll describes failures in sentences. It merges those that differ only in the node, and quotes a unit's log once.

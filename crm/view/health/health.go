@@ -32,7 +32,7 @@ type Facts struct {
 	Node string
 	// Pair is set if the node is a machine of a pair.
 	Pair *pair.Report
-	// Scope is what that machine may take over. It is set only while it works without its peer.
+	// Scope is what this machine of a pair may take over. It is set only while the machine works without its peer.
 	Scope *pair.Scope
 	// Auxiliaries are the nodes that voting-nodes=data has left without a vote; nil for a file.
 	Auxiliaries []string
@@ -40,8 +40,8 @@ type Facts struct {
 	PairWithoutDC []string
 	// Fencings has the failed attempts to fence nodes. Only the DC knows them.
 	Fencings map[string]problem.Attempts
-	// Silent are the voters that do not answer a node without quorum or without a DC. For a machine of a pair that is apart,
-	// they are the auxiliaries that do not.
+	// Silent are the voters that do not answer this node, if it has no quorum or no DC. On a machine of a pair that has lost
+	// contact with its peer, Silent are the auxiliaries that do not answer.
 	Silent []string
 	// Answering are the lost nodes whose daemons still answer this node.
 	Answering []string
@@ -51,7 +51,7 @@ type Facts struct {
 	Departed []string
 	// Starting reports that the daemon has only just started, and has not had quorum yet.
 	Starting bool
-	// RidingOut reports that the node's lease has ended, but not its ride-out.
+	// RidingOut is true during the ride-out: the grace period after losing contact, in which the node keeps its databases running.
 	RidingOut bool
 	// Forecast describes which services would not fail over.
 	Forecast forecast.Forecast
@@ -59,8 +59,8 @@ type Facts struct {
 	Past *Past
 }
 
-// Find returns the problems, the worst first. A node that is cut off judges only its own resources, because its data
-// about other nodes is old. The order of the steps matters: each skips what an earlier one has reported.
+// Find returns the problems, the worst first. A node that is cut off (has no quorum, or has lost its peer) judges only its own
+// resources, because its data about other nodes is old. The order matters: each step skips what earlier steps have reported.
 func Find(f Facts) []problem.Problem {
 	c := newFinder(f)
 	c.serverChecks = catalog.Checks(c.s)
@@ -140,7 +140,7 @@ func (c *finder) recent(t time.Time, span time.Duration) bool {
 
 // add completes a problem and records it. The problem's command, or that of its fix, replaces %s in the remedy.
 func (c *finder) add(p problem.Problem) {
-	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon would refuse it
+	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon refuses to confirm that a running node is off
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
 		p.Fix = problem.Fix{}
 	}

@@ -33,13 +33,13 @@ type Past struct {
 	LastFailed map[Attempt]bool
 	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
 	Fencings map[string]int
-	// Hiccups counts, by node, the absences within [HiccupsWithin] that were ridden out.
+	// Hiccups counts, by node, the losses of contact within [HiccupsWithin] that ended soon enough to avoid a fencing.
 	Hiccups map[string]int
 	// Shutdowns has the time of each node's last clean shutdown, even if the node is back.
 	Shutdowns map[string]time.Time
 }
 
-// history returns Past, or an empty one for a file.
+// history returns Facts.Past, or an empty Past if there is none because the CIB comes from a file.
 func (c *finder) history() *Past { return cmp.Or(c.Past, &Past{}) }
 
 // Site is a primitive on a node.
@@ -57,8 +57,8 @@ func (c *finder) lastAttemptFailed(f status.Failure, action resources.Action) bo
 	return c.history().LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
 }
 
-// failedTakeover returns the failures on nodes where the last start, or else promotion, failed. It skips a start about
-// to be retried.
+// failedTakeover returns the failures on nodes where the last start of v has failed or, if there are none, the last promotion. It
+// also returns which of the two actions that is. A start that the cluster is about to retry does not count.
 func (c *finder) failedTakeover(v *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
 	var starts, promotions []status.Failure
 	for _, f := range failed {
@@ -86,7 +86,7 @@ func (c *finder) isRecurring(f status.Failure) bool {
 	return past.Failures[site]+past.FailedActions[site] >= recurringCount
 }
 
-// recentFailures returns the highest number of recent failures on one node. Without an event history it uses the fail count.
+// recentFailures returns the most failed monitors that one node had in the last hour. Without a history it uses the fail count.
 func (c *finder) recentFailures(failed []status.Failure) (most int) {
 	for _, f := range failed {
 		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)

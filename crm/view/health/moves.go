@@ -18,7 +18,7 @@ const moveGracePeriod = time.Minute
 // downgradeMoves turns the critical problems into warnings if every one of them is only a move in progress. It must run
 // last, because the other steps skip the effects of critical problems.
 func (c *finder) downgradeMoves() {
-	moves := map[int]string{}
+	moves := map[int]string{} // the new summary, by index in c.found
 	for i, p := range c.found {
 		if p.Severity != problem.Critical {
 			continue
@@ -26,7 +26,7 @@ func (c *finder) downgradeMoves() {
 		if c.cutOff || !p.ComingUp() {
 			return
 		}
-		for _, name := range slices.Backward(p.Resources) { // the first one gives the headline
+		for _, name := range slices.Backward(p.Resources) { // all must be moving; backwards, so that the first gives the summary
 			moves[i] = c.describeMove(name, p.Kind)
 			if moves[i] == "" {
 				return
@@ -45,7 +45,7 @@ func (c *finder) downgradeMoves() {
 	}
 }
 
-// describeMove is "www is moving from a to b" for a service that one node has just released, and that another is to take; otherwise "".
+// describeMove returns "www is moving from a to b" if one node has just stopped the resource and another will start it, else "".
 func (c *finder) describeMove(name string, kind problem.Kind) string {
 	o := c.schedule()
 	for _, r := range c.primitive(name).instances {
@@ -55,7 +55,7 @@ func (c *finder) describeMove(name string, kind problem.Kind) string {
 		case !takesOver, to == status.NoNode:
 		case from != status.NoNode && from != to:
 			return c.index.NameOf(r.BaseID) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
-		case c.justShutDown() != "": // the operation history of a node goes when it leaves
+		case c.justShutDown() != "": // a node that has left has no operation history, so from is unknown
 			return c.index.NameOf(r.BaseID) + " is starting on " + c.s.NameOf(to) + " after the shutdown of " + c.justShutDown()
 		}
 	}
@@ -80,7 +80,7 @@ func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 	return node
 }
 
-// justFailed reports whether a recent failure or a lost node may have caused a move. It allows for slow stops.
+// justFailed reports whether a failure or a lost node may have forced the move. It looks back twice as far, as stops take time.
 func (c *finder) justFailed() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		if c.recent(r.Fenced.At, 2*moveGracePeriod) || !r.Online && !r.Dismissed() {

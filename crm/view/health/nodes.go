@@ -38,8 +38,8 @@ func (c *finder) answers(node string) bool {
 func (c *finder) findNodeProblems() {
 	for _, id := range c.s.NodesByName {
 		switch n := &c.s.Nodes[id]; {
-		case n.Kind != status.Member:
-		case n.Unclean && c.s.Options.Fencing, (n.Unclean || n.Unproven) && len(n.Active) > 0:
+		case n.Kind != status.Member: // skip remote and guest nodes
+		case n.Unclean && c.s.Options.Fencing, (n.Unclean || n.Unproven) && len(n.Active) > 0: // not yet known to be off
 			c.addUnfenced(n)
 		case !n.Online:
 			c.addOffline(n)
@@ -68,8 +68,9 @@ func (c *finder) addUnfenced(n *status.Node) {
 		}
 	case c.s.CanFence(n.Index):
 		markRecovering(&p)
-	case !n.ProofBy.IsZero():
-		p.Summary, tried = "Node "+n.Name+" is lost", "The node may still be stopping its resources, so the cluster waits until "+n.ProofBy.UTC().Format("15:04:05 UTC")
+	case !n.ProofBy.IsZero(): // at that time the node is certain to have stopped its resources by itself
+		p.Summary = "Node " + n.Name + " is lost"
+		tried = "The node may still be stopping its resources, so the cluster waits until " + n.ProofBy.UTC().Format("15:04:05 UTC")
 		p.Remedy = "To shorten the wait, make sure that " + n.Name + " is off and run %s."
 	default:
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
@@ -128,7 +129,7 @@ func (c *finder) addOffline(n *status.Node) {
 	switch {
 	case slices.Contains(c.Auxiliaries, n.Name):
 		left = "It has no vote, so the cluster lacks only its capacity"
-	case c.Pair != nil && c.Pair.Shown() == pair.ShownAlone:
+	case c.Pair != nil && c.Pair.Shown() == pair.ShownAlone: // this machine of a pair runs without its peer
 		left, losses = c.Pair.Sentence(), "" // that sentence already names the losses
 	}
 	p.Cause = sentences(why, left, losses)

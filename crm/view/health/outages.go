@@ -15,7 +15,7 @@ import (
 // This file reports the resources that should run but run nowhere, or have no promoted instance. It runs the scheduler
 // to learn whether the cluster will recover by itself, and if not, why.
 
-// maxExplained is how many stopped primitives get their root cause looked up. The rest are listed with the first problem.
+// maxExplained limits how many stopped primitives are traced to a root cause. The rest are added to the first problem.
 const maxExplained = 100
 
 // schedule is a finder with the result of one scheduler run.
@@ -107,9 +107,10 @@ func (o schedule) findOutage(v *primitive) {
 		r = &o.s.Resources[o.First(r.Index)]
 	}
 	failed, whole := o.failuresOf(r.BaseID), r
-	r = o.leaves(r)[0] // of a group or clone that is stopped as a whole
+	r = o.leaves(r)[0] // the root cause may be a whole group or clone: name its first primitive
 	isPlaced := o.plan.Placement.Node[whole.Index] != status.NoNode
-	awaitsFencing := isPlaced && !r.StartPending && (failed == nil || r.NeedsFencing && o.s.Options.Fencing && !r.IsActive())
+	needsFencingFirst := r.NeedsFencing && o.s.Options.Fencing && !r.IsActive()
+	awaitsFencing := isPlaced && !r.StartPending && (failed == nil || needsFencingFirst)
 	sameCause := func(p problem.Problem) bool {
 		isAboutRoot := p.Subject == whole.BaseID && p.Kind != problem.NodeOffline
 		listsRoot := p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
@@ -123,7 +124,7 @@ func (o schedule) findOutage(v *primitive) {
 		Summary: o.index.Title(r.BaseID) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch bans := o.bans(failed); {
-	case starts && o.startsDespite(v, bans): // the problem stays the same from one attempt to the next
+	case starts && o.startsDespite(v, bans): // a retry: keep the same problem open between attempts
 		p.Summary += ": " + o.summarize(bans)
 		p.Cause = o.describeAll(failed)
 		o.addRetryAdvice(&p, bans)
@@ -131,7 +132,7 @@ func (o schedule) findOutage(v *primitive) {
 		markRecovering(&p)
 		p.Summary += ", and is being started"
 		p.Cause = o.describeAll(failed)
-	case o.LacksTicket(r.Index):
+	case o.LacksTicket(r.Index): // stopped on purpose: this site does not hold the resource's ticket
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
 		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, o.index.Title(r.BaseID)+" was stopped, and other resources depend on it"
@@ -176,7 +177,7 @@ func (o schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed 
 	causes, failures := o.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
 	p.Cause = sentence(strings.ReplaceAll(strings.Join(others, "; "), ".; ", "; "))
-	onlyOthers := len(causes) > 0 && len(others) == len(causes)
+	onlyOthers := len(causes) > 0 && len(others) == len(causes) // none of the causes is a failure
 	if o.lacksPreparedNode(p, r) {
 		return nil
 	}
@@ -231,7 +232,7 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 // scoreGracePeriod is how long an agent may take after a start or a failover to report that its instance can be promoted.
 const scoreGracePeriod = 30 * time.Second
 
-// addNoPrimary reports a clone without a promoted instance. It is recovering if one has just started or is to be promoted.
+// addNoPrimary reports a clone without a promoted instance; as recovering if an instance has just started or will be promoted.
 func (o schedule) addNoPrimary(clone *status.Resource) {
 	parts := o.leaves(clone)
 	name := parts[0].BaseID

@@ -23,9 +23,9 @@ func (c *finder) findManualOverrides() {
 	}
 	var moved []string
 	for _, k := range c.s.Config.Constraints {
-		l, is := k.(*model.Location)
-		// A constraint with a lifetime has a rule instead of a node, and ends by itself.
-		if !is || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) {
+		l, isLocation := k.(*model.Location)
+		// Report only constraints made by a move or ban command. One with a lifetime has no Node, and expires by itself.
+		if !isLocation || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) {
 			continue
 		}
 		moved = append(moved, l.Resource)
@@ -33,7 +33,8 @@ func (c *finder) findManualOverrides() {
 			Summary: "The move of " + c.index.Title(l.Resource) + " has not been cleared", Cause: "The constraint " + l.ID + " moves the resource back to the chosen node whenever that node returns",
 			Fix: problem.Fix{Action: problem.Clear, Target: l.Resource}, Remedy: "Run %s to let the cluster choose the node again."}
 		if l.Score == "-INFINITY" {
-			p.Summary, p.Cause = "The ban on "+c.index.Title(l.Resource)+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
+			p.Summary = "The ban on " + c.index.Title(l.Resource) + " has not been cleared"
+			p.Cause = "The constraint " + l.ID + " keeps the resource from failing over to the banned node"
 		}
 		if r, ok := c.s.Resource(l.Resource); ok {
 			for _, leaf := range c.leaves(r) {

@@ -35,7 +35,7 @@ func primitivesOf(s *status.Status) (all []*primitive) {
 	return all
 }
 
-// primitive returns the one with that ID. An unknown ID gives one without instances.
+// primitive returns the primitive with the given ID. For an unknown ID it returns a primitive without instances.
 func (c *finder) primitive(name string) *primitive {
 	if i := slices.IndexFunc(c.primitives, func(v *primitive) bool { return v.name == name }); i >= 0 {
 		return c.primitives[i]
@@ -43,10 +43,10 @@ func (c *finder) primitive(name string) *primitive {
 	return &primitive{name: name}
 }
 
-// titleOf returns what a headline calls a primitive: its service's name or, if that has none, its unit.
+// titleOf returns the name for a primitive in a headline: the name of its service or, if the service has none, of its unit.
 func (c *finder) titleOf(v *primitive) string { return c.index.Title(v.name) }
 
-// captions names the services of some primitives, with their addresses and units.
+// captions returns the services of the primitives, each with its addresses and units: "mail (192.0.2.25, postfix)".
 func (c *finder) captions(primitives []string) []string {
 	names := c.index.NamesOf(primitives)
 	for i, name := range names {
@@ -67,7 +67,7 @@ func (c *finder) lastOperation(r *status.Resource, n status.NodeID) command.Oper
 
 func disabled(r *status.Resource) bool { return effective.TargetRole(r.Meta) == status.RoleStopped }
 
-// serving reports whether an instance is known to do its work.
+// serving reports whether an instance has started and not failed, on an online node about which our data is current.
 func (c *finder) serving(r *status.Resource) bool {
 	return !r.Failed && r.PendingTask != "start" && r.Role > status.RoleStopped &&
 		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.isCurrent(n) })
@@ -90,7 +90,7 @@ func (c *finder) servingNodes(v *primitive) (nodes []string) {
 	return sortedNodes(nodes)
 }
 
-// representative returns the instance that stands for a primitive: the first that has failed, else the first that should run.
+// representative picks the instance to report for a primitive: the first that has failed, else the first that should run.
 func (c *finder) representative(v *primitive) *status.Resource {
 	i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Failed })
 	if i < 0 {

@@ -9,14 +9,15 @@ import (
 	"systole/crm/view/sitebackup"
 )
 
-// This file reports problems of services that "crm template" has set up: mostly that it must be run again on a node.
+// This file reports problems of services that "crm template" has set up. A node is "prepared" for a service once the template has
+// been applied on it. Most remedies are to run the template on another node.
 
 func (c *finder) findTemplateProblems() {
 	for _, v := range c.index.Services {
 		if v.Outdated() {
 			c.add(c.onActiveNode(outdatedSite(v)))
 		}
-		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // the forecast takes the template's constraint for a deliberate one
+		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // the forecast does not report this: it takes the ban as intended
 			c.add(unpreparedStandby(v, soleName(c.unprepared(v))))
 		}
 		for _, node := range v.CannotShare() {

@@ -39,7 +39,7 @@ func (c *finder) allRun() string {
 		r := v.instances[0]
 		nodes := slices.DeleteFunc(c.servingNodes(v), func(node string) bool { return !c.servesOn(v, node) })
 		switch {
-		case r.FenceDevice, farm.IsSpare(r):
+		case r.FenceDevice, farm.IsSpare(r): // not a service that users depend on
 		case len(nodes) == 0 && disabled(r):
 			what = "all enabled services"
 		case len(nodes) == 0, r.Maintenance: // nothing monitors a resource in maintenance
@@ -67,7 +67,8 @@ func (c *finder) lacksInstance(node string) bool {
 	})
 }
 
-// describeNodes describes where services run. It avoids "on a and b" for those that run once, which reads like a split brain.
+// describeNodes says where services run: active has the nodes of ordinary resources, and cloned those of clones. For ordinary
+// resources it avoids "on a and b", which would read like a split brain.
 func describeNodes(active, cloned []string) string {
 	switch {
 	case len(active) == 1:
@@ -102,7 +103,7 @@ func Services(s *status.Status, node string, problems []problem.Problem) string 
 		}
 	}
 	var states, clauses []string
-	names := map[string][]string{}
+	names := map[string][]string{} // services by state, such as "on a"
 	for _, v := range c.index.Services {
 		if members[v.Name] == nil {
 			continue

@@ -32,7 +32,8 @@ func (c *finder) mayBePromoted(primitive string, among []string) (nodes []string
 	return slices.Compact(nodes)
 }
 
-// explainWait rewrites the problem of a clone without a promoted instance, if a promotion waits for another node.
+// explainWait rewrites p, the problem of a clone without a promoted instance, if the promotion is held back because the instance
+// on another node may still be promoted.
 func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 	waits := slices.Clone(o.waits)
 	promotes := slices.ContainsFunc(o.leaves(clone), func(r *status.Resource) bool {
@@ -61,7 +62,7 @@ func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 			p.Fix = confirm(node)
 			p.Remedy = "Bring " + node + " back, or make sure that it is off and run %s."
 		}
-	case w.Withheld:
+	case w.Withheld: // waiting will not help: the other instance must be stopped by hand
 		p.Handling = problem.NeedsPerson
 		p.Fix = cleanup(name)
 		p.Remedy = "Demote or stop " + name + " on " + node + " by hand or fix the cause, then run %s."
@@ -123,7 +124,7 @@ func (c *finder) findFencingStillNeeded() {
 	}
 }
 
-// adviseLocation describes how to keep a primitive off the nodes that are not fenced.
+// adviseLocation adds the remedy: a location rule that keeps the primitive off nodes with needs-fencing=false, or a cleanup.
 func (c *finder) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
 	i := slices.IndexFunc(n.Active, func(id status.ResID) bool { return c.s.Resources[id].BaseID == primitive })
 	if i < 0 || c.s.Resources[n.Active[i]].Orphan || c.s.Resources[n.Active[i]].Blocked {

@@ -12,8 +12,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file has the problems of voting-nodes=data, with which only the two machines that have the data vote (the pair),
-// and the other nodes (auxiliaries) do not.
+// This file reports problems with the option voting-nodes=data. With it, only the two machines that have the data (the pair)
+// vote, and the other nodes (auxiliaries) do not. A farm is a web site with such a pair and further web servers.
 
 // findVotingProblems reports why voting-nodes=data has no effect, or that a farm should use it.
 func (c *finder) findVotingProblems() {
@@ -21,16 +21,16 @@ func (c *finder) findVotingProblems() {
 	if err != nil {
 		return
 	}
-	dataless, needed := pair.Dataless(c.s.Source, c.Now)
+	dataless, needed := pair.Dataless(c.s.Source, c.Now) // needed: the cluster cannot do without the votes of the dataless nodes
 	if dataless == nil {
 		return
 	}
 	o, outdated := c.ev.View.Options(), command.Outdated(doc)
 	_, chosen := o.Lookup("voting-nodes")
 	switch {
-	case !chosen && !needed && outdated == nil && slices.ContainsFunc(c.index.Services, catalog.Service.IsFarm):
+	case !chosen && !needed && outdated == nil && slices.ContainsFunc(c.index.Services, catalog.Service.IsFarm): // a farm lacks the option
 		c.add(c.onActiveNode(votingFarm(dataless)))
-	case o.VotingNodes() == options.AllNodesVote:
+	case o.VotingNodes() == options.AllNodesVote: // the option is off, so there is nothing to report
 	case needed && o.Fencing() && o.ReliesOnWatchdog():
 		c.add(votingNodesIgnored("Watchdog fencing needs three voters, so "+keepVotes(dataless), "crm cluster join --witness",
 			"Add a witness with %s on another machine, or set voting-nodes=all."))
@@ -50,7 +50,7 @@ func keepVotes(dataless []string) string {
 	return namesWithVerb(dataless, "keeps its vote", "keep their votes")
 }
 
-// findOfflineVoters reports the offline nodes with data, until whose return the dataless nodes keep their votes.
+// findOfflineVoters reports offline nodes that have the data. The dataless nodes keep their votes until those are back.
 func (c *finder) findOfflineVoters(dataless []string) {
 	absent := c.nodeNames(func(n *status.Node) bool {
 		return n.Kind == status.Member && !n.Online && !slices.Contains(dataless, n.Name)
@@ -78,12 +78,12 @@ func votingFarm(dataless []string) problem.Problem {
 	}
 }
 
-// reportedServing reports whether another node reports that it still provides a service while the pair is apart.
+// reportedServing reports whether the node that last ran v reports that it still does, while the pair has no leader.
 func (c *finder) reportedServing(v *primitive) bool {
 	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Serving[node], v.name) })
 }
 
-// lastRanOn reports whether a node that matches isOne provided a resource when the CIB was last current.
+// lastRanOn reports whether, in the last known CIB, v ran (or was promoted, if it can be) on a node for which matches is true.
 func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
 	counts := func(n status.NodeID) bool { return isOne(c.s.NameOf(n)) }
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
@@ -92,8 +92,8 @@ func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
 	})
 }
 
-// addPairWithoutDC reports, on an auxiliary, that the pair has no DC. It leaves SeenBy empty: the pair announces its
-// own problems.
+// addPairWithoutDC reports, on an auxiliary, that the pair has no DC (leader). It leaves SeenBy empty, so that this node sends no
+// alert: the machines of the pair send their own.
 func (c *finder) addPairWithoutDC() {
 	machines := c.PairWithoutDC
 	p := problem.Problem{

@@ -14,7 +14,7 @@ import (
 // This file reports the warnings of monitors whose impact is not plain "degraded": a server that is busy or returns
 // only errors, one that a node cannot reach, and mere advisories such as a disk that fills.
 
-// withImpact returns a filter for [finder.monitorWarnings].
+// withImpact returns a filter for [finder.monitorWarnings] that matches results with one of these impacts, except busy ones.
 func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
 }
@@ -106,7 +106,7 @@ func busyAs(degrees ...resources.Busy) func(command.Operation) bool {
 // reconnectDelay is how long nodes may take to notice that a server which they need is back.
 const reconnectDelay = 3 * time.Second
 
-// findUnreachableServers reports the nodes that cannot reach a server which they need, such as a farm's database, each once.
+// findUnreachableServers reports the nodes that cannot reach a server they need, such as a web farm's database; each node once.
 func (c *finder) findUnreachableServers() {
 	if c.shareIsMoving() {
 		return
@@ -127,10 +127,10 @@ func (c *finder) findUnreachableServers() {
 	}
 }
 
-// shareIsMoving reports whether a farm's file share is down or has only just started, so that the network is not to blame.
+// shareIsMoving reports whether a web farm's file share is down or has just started. The network is then not to blame.
 func (c *finder) shareIsMoving() bool {
 	share, isFarm := c.s.Resource(catalog.Lamp.ID(catalog.ShareIP))
-	if !isFarm || c.cutOff {
+	if !isFarm || c.cutOff { // a node that is cut off cannot know, and assumes that the share is moving
 		return isFarm
 	}
 	if !c.serving(share) {

@@ -41,8 +41,8 @@ func Group(problems []problem.Problem) (all []Incident) {
 	return all
 }
 
-// preferKnownCause handles an address that does not answer, if another problem of the incident explains why. It drops
-// the address's remedy, which is only a guess, and moves the explaining problem before it.
+// preferKnownCause handles a virtual IP that does not answer because of another problem of the incident, such as a stopped
+// server. It drops the address's remedy, which is only a guess, and moves the explaining problem in front of it.
 func (in *Incident) preferKnownCause() {
 	for i := range in.Causes {
 		noAnswer := &in.Causes[i]
@@ -69,7 +69,7 @@ func isNoAnswer(p problem.Problem) bool {
 	return p.Kind == problem.Unanswered || p.Kind == problem.Unreachable
 }
 
-// Includes reports whether p is related to one of the incident's most severe causes. Lesser causes attract nothing.
+// Includes reports whether p belongs to the incident: it must be related to one of the causes with the highest severity.
 func (in Incident) Includes(p problem.Problem) bool {
 	return slices.ContainsFunc(in.Causes, func(q problem.Problem) bool { return q.Severity == in.Severity && related(p, q) })
 }
@@ -106,7 +106,7 @@ func sharesNode(p, q problem.Problem) bool {
 	return slices.ContainsFunc(p.Nodes, func(node string) bool { return slices.Contains(q.Nodes, node) })
 }
 
-// mayCause reports whether a problem of a node can explain one of a service. One that came later cannot.
+// mayCause reports whether a node's problem (cause) can explain a service's problem (effect). It cannot if it began much later.
 func mayCause(cause, effect problem.Problem) bool {
 	if !effect.Since.IsZero() && cause.Since.Sub(effect.Since) > sameIncidentWindow {
 		return false
@@ -121,7 +121,7 @@ func mayCause(cause, effect problem.Problem) bool {
 	return false
 }
 
-// headline returns p's summary, with the affected services put first if it is about a node, as in other critical summaries.
+// headline returns p's summary. For a lost quorum or an unfenced node it puts the services first: "www may be down: ...".
 func headline(p problem.Problem) string {
 	const shown = 3
 	if p.Severity != problem.Critical || len(p.Services) == 0 || p.Kind != problem.NoQuorum && p.Kind != problem.Unfenced {

@@ -9,16 +9,17 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file decides when a change in the problems opens or closes an incident, and so is worth a mail.
+// This file decides when a change in the problems opens or closes an incident, and so needs a mail. A node announces a problem by
+// writing it to the event history.
 
 // Update is the changes that one node announces at one moment, with their context. All of it comes from the event history.
 type Update struct {
 	At time.Time
-	// Before are the announcements that were open until now, whichever node has made them.
+	// Before are the announced problems that were open before this update, whichever node has announced them.
 	Before []problem.Problem
 	// Changed are the problems that have opened, have changed their severity or handling, or have ended.
 	Changed []problem.Problem
-	// Open are the present problems, announced or not.
+	// Open are all problems that are open now, whether or not they have been announced.
 	Open []problem.Problem
 }
 
@@ -41,7 +42,8 @@ func (u Update) Notices() (notices, rest []Incident) {
 			rest = append(rest, in)
 		}
 	}
-	// A problem may end after its opening has left the history. A new warning may continue an incident.
+	// Find the ended incidents. evicted are problems whose opening has already dropped out of the event history. successors are new
+	// warnings, which keep an incident open if they belong to it.
 	evicted := lists.Filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
 	successors := lists.Filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
 	for _, in := range Group(slices.Concat(u.Before, evicted, successors)) {
@@ -60,14 +62,14 @@ func (u Update) mayMention(p problem.Problem) bool {
 	return has(u.Before, p) || has(u.Changed, p) || !p.IsOutage() && p.Severity != problem.Critical
 }
 
-// covers reports whether the mail about known makes one about p, of the same incident, unnecessary.
+// covers reports whether the mail that was sent about known makes a mail about p, of the same incident, unnecessary.
 func covers(known, p problem.Problem) bool {
 	switch {
 	case known.Severity != p.Severity:
 		return known.Severity == problem.Critical
 	case !needsAction(p):
 		return true
-	case !needsAction(known), p.ID() == known.ID() && p.Graver(known):
+	case !needsAction(known), p.ID() == known.ID() && p.Graver(known): // a person is needed only now, or the problem got worse
 		return false
 	case p.Severity == problem.Critical:
 		spreads := slices.ContainsFunc(p.Services, func(name string) bool { return !slices.Contains(known.Services, name) })
@@ -83,9 +85,10 @@ func needsAction(p problem.Problem) bool {
 	return p.Handling == problem.Retrying || p.Handling == problem.NeedsPerson
 }
 
-// decidingCause returns the cause whose end closes the incident. For an outage that is the oldest one, which stays open
-// until the service serves again, so that only one of several announcing nodes sends the mail. Warnings close with this
-// node's last one, unless an older warning of another node has made the opening mail unnecessary.
+// decidingCause returns the cause whose end closes the incident. For an outage that is the oldest cause, which stays open until
+// the service is back; so only one of several announcing nodes sends the closing mail. An incident of warnings closes when this
+// node's last warning ends. But if an older warning of another node has suppressed this node's opening mail, that warning
+// decides.
 func (in Incident) decidingCause(u Update) problem.Problem {
 	causes := lists.Filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
 	slices.SortStableFunc(causes, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) })

@@ -14,10 +14,10 @@ import (
 
 // This file formats an incident for terminals and mails: the effect, the cause, the machine, and the command to run.
 
-// Advice is the details of one problem, with its command taken out of the sentences.
+// Advice is the explanation of one problem. Its command is taken out of the sentences, to be printed on a line of its own.
 type Advice struct {
 	Sentences []string `json:"sentences,omitempty"`
-	// Place introduces the command: "On b:".
+	// Place says on which node to run the command: "On b:".
 	Place   string `json:"place,omitempty"`
 	Command string `json:"command,omitempty"`
 }
@@ -41,7 +41,7 @@ type Layout struct {
 	Now time.Time
 	// Width is the column at which lines are wrapped; 0 for no wrapping, so that scripts can search for a phrase.
 	Width int
-	// Brief gives only the summaries of the causes that are not needed to end the incident.
+	// Brief shortens the secondary causes to their summaries, unless they need an action of their own.
 	Brief bool
 }
 
@@ -65,11 +65,12 @@ func (l Layout) Body(in Incident) string {
 			text += l.advice("  ", p)
 		case i == 0:
 			text += l.Wrap("  ", "Cause: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
-		case in.implies(p):
+		case in.implies(p): // not worth a line
 		case !l.Brief || in.needsOwnAction(i):
 			text += l.Wrap("  ", "Also: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
 		default:
-			if listed++; listed <= maxListed {
+			listed++
+			if listed <= maxListed {
 				text += l.Wrap("  ", "Also: "+p.Summary+".")
 			}
 		}
@@ -80,12 +81,12 @@ func (l Layout) Body(in Incident) string {
 	return text
 }
 
-// implies reports whether a problem adds nothing to the headline: another part of the service has yet to start.
+// implies reports whether the headline makes p obvious: p only says that another part of the failed service has yet to start.
 func (in Incident) implies(p problem.Problem) bool {
 	return p.ComingUp() && p.Cause == "" && p.Remedy == "" && len(p.Services) <= 1 && in.IsOutage() && in.SharesService(p)
 }
 
-// withoutHandling removes the handling from a lesser cause, because only the worst one says whether it is enough to wait.
+// withoutHandling clears p.Handling (whether to wait or to act), which is shown only for the incident's worst cause.
 func withoutHandling(p problem.Problem) problem.Problem {
 	p.Handling = ""
 	return p
@@ -159,11 +160,11 @@ func columns(line string) (n int) {
 	return n
 }
 
-// words splits a text at its spaces, except inside quotations of at most some length.
+// words splits a text at its spaces, but keeps a quotation together as one word if it has at most longest bytes.
 func words(text string, longest int) (all []string) {
 	for rest := strings.Fields(text); len(rest) > 0; {
 		n := 1
-		if strings.HasPrefix(rest[0], `"`) && strings.Count(rest[0], `"`) == 1 {
+		if strings.HasPrefix(rest[0], `"`) && strings.Count(rest[0], `"`) == 1 { // a quotation begins: find its last word
 			n += 1 + slices.IndexFunc(rest[1:], func(word string) bool { return strings.Contains(word, `"`) })
 		}
 		if len(strings.Join(rest[:n], " ")) > longest {

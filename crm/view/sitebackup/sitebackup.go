@@ -1,5 +1,5 @@
-// Package sitebackup reads and writes the schedule of a site's backups, and the outcome of the last one. They are a property set in the
-// CIB, so every machine knows them, also one that has been replaced. It is pure.
+// Package sitebackup reads and writes the schedule of a web site's daily backup, and the outcome of the last one. Both are stored
+// as a property set in the CIB, so that every machine knows them, even a replacement. The package does no I/O.
 package sitebackup
 
 import (
@@ -23,9 +23,9 @@ const (
 // Schedule is the configuration and state of the daily backup. It is zero if no backups are scheduled.
 type Schedule struct {
 	Directory string
-	// Remote says that the directory was on a network file system, and so must not be used while that is not mounted.
+	// Remote is true if Directory was on a network file system when it was set up. No backup is made while that is unmounted.
 	Remote bool
-	Keep   int
+	Keep   int // how many archives to keep; 0 for no limit
 	// At has only a time of day, which is meant in the active machine's time zone.
 	At time.Time
 	// Saved is the last success, and Failed the last failure since then.
@@ -56,7 +56,7 @@ func (s Schedule) Due(now time.Time) bool {
 	return s.Overdue(now) || s.Exists() && s.Saved.Time.Before(last)
 }
 
-// Overdue reports whether a day has passed without a backup. One that a wrong clock has dated far ahead does not count.
+// Overdue reports whether the last backup is older than overdueAfter, or is dated as far in the future by a wrong clock.
 func (s Schedule) Overdue(now time.Time) bool {
 	return s.Exists() && now.Sub(s.Saved.Time).Abs() > overdueAfter
 }
