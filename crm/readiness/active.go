@@ -30,17 +30,17 @@ func (c *Cluster) ActiveResources(node string) (all []ActiveResource) {
 	}
 	for _, i := range n.Active {
 		r := &c.s.Resources[i]
-		t := ActiveResource{Resource: r.BaseID, Agent: agentOf(r), Modules: modules[agentOf(r).Type], MountPoint: c.mountPoint(r, n.Index)}
-		if webDirs(t.Agent) != nil {
-			t.CertbotDir = "/etc/letsencrypt"
+		active := ActiveResource{Resource: r.BaseID, Agent: agentOf(r), Modules: modules[agentOf(r).Type], MountPoint: c.mountPoint(r, n.Index)}
+		if webDirs(active.Agent) != nil {
+			active.CertbotDir = "/etc/letsencrypt"
 		}
-		if t.MountPoint != "" {
+		if active.MountPoint != "" {
 			fstype := strings.Replace(c.ev.Params(i, n.Index)["fstype"], "nfs4", "nfs", 1)
-			t.Modules = fstype
-			t.Helper = "mount." + fstype
-			t.CertbotDir = t.MountPoint + "/letsencrypt"
+			active.Modules = fstype
+			active.Helper = "mount." + fstype
+			active.CertbotDir = active.MountPoint + "/letsencrypt"
 		}
-		all = append(all, t)
+		all = append(all, active)
 	}
 	return all
 }
@@ -80,13 +80,13 @@ func (c *Cluster) UnmountTasks(node string) (tasks []Task) {
 
 // OwnMounts returns the directories on which the resources of a node have mounted something.
 func (c *Cluster) OwnMounts(node string) (dirs []string) {
-	for _, t := range c.ActiveResources(node) {
+	for _, active := range c.ActiveResources(node) {
 		switch {
-		case t.MountPoint != "":
-			dirs = append(dirs, t.MountPoint)
-		case Mounts(t.Agent):
-			dirs = append(dirs, MountPoint(t.Agent, nil))
-		case t.Agent.Type == "nfsserver":
+		case active.MountPoint != "":
+			dirs = append(dirs, active.MountPoint)
+		case Mounts(active.Agent):
+			dirs = append(dirs, MountPoint(active.Agent, nil))
+		case active.Agent.Type == "nfsserver":
 			dirs = append(dirs, "/var/lib/nfs")
 		}
 	}
@@ -96,9 +96,9 @@ func (c *Cluster) OwnMounts(node string) (dirs []string) {
 // MayRelease reports whether an outside process that keeps the task's file system busy may end when a dependent resource stops.
 // That is possible if the resource is a script or a third-party agent, which may have started anything, or if the process is in a
 // container and the resource is a unit, which may have started that container.
-func (c *Cluster) MayRelease(d Task, container bool, native func(resources.AgentID) bool) bool {
-	return slices.ContainsFunc(c.ActiveResources(d.Op.Node), func(t ActiveResource) bool {
-		opaque := !native(t.Agent) || t.Agent.Type == "script" || container && IsUnit(t.Agent)
-		return opaque && t.Resource != d.Resource && c.prerequisites(t.Resource)[d.Resource]
+func (c *Cluster) MayRelease(task Task, container bool, native func(resources.AgentID) bool) bool {
+	return slices.ContainsFunc(c.ActiveResources(task.Op.Node), func(active ActiveResource) bool {
+		opaque := !native(active.Agent) || active.Agent.Type == "script" || container && IsUnit(active.Agent)
+		return opaque && active.Resource != task.Resource && c.prerequisites(active.Resource)[task.Resource]
 	})
 }

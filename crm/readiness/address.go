@@ -57,17 +57,17 @@ type Standby struct {
 // Addresses returns an Address for each of the [Cluster.VirtualIPs].
 func (c *Cluster) Addresses() (all []Address) {
 	index := c.Catalog()
-	running := map[string][]configured{} // by node
-	for _, f := range c.VirtualIPs() {
-		if running[f.Node] == nil {
-			running[f.Node] = c.configuredOn(f.Node)
+	running := map[string][]runningPrimitive{} // by node
+	for _, vip := range c.VirtualIPs() {
+		if running[vip.Node] == nil {
+			running[vip.Node] = c.runningPrimitives(vip.Node)
 		}
-		a := Address{VirtualIP: f, Title: index.Title(f.Resource), Checks: map[uint16]OwnCheck{}, Cleared: drill.Cleared(c.s.Source, f.Resource)}
-		for _, r := range running[f.Node] {
+		a := Address{VirtualIP: vip, Title: index.Title(vip.Resource), Checks: map[uint16]OwnCheck{}, Cleared: drill.Cleared(c.s.Source, vip.Resource)}
+		for _, r := range running[vip.Node] {
 			a.addResource(r)
 		}
-		a.Prober, a.Standbys = c.proberAndStandbys(f)
-		if service, found := index.Of(f.Resource); found && service.Site == catalog.Lamp {
+		a.Prober, a.Standbys = c.proberAndStandbys(vip)
+		if service, found := index.Of(vip.Resource); found && service.Site == catalog.Lamp {
 			a.AwaitsTLS = !slices.ContainsFunc(service.Primitives(), c.hasSecureURL)
 		}
 		all = append(all, a)
@@ -81,16 +81,16 @@ func (c *Cluster) hasSecureURL(r *status.Resource) bool {
 	})
 }
 
-// configured is a running primitive with its parameters, which include those of its operations.
-type configured struct {
+// runningPrimitive is a running primitive with its parameters, which include those of its operations.
+type runningPrimitive struct {
 	*status.Resource
 	params map[string]string
 }
 
-func (c *Cluster) configuredOn(node string) (all []configured) {
+func (c *Cluster) runningPrimitives(node string) (all []runningPrimitive) {
 	n, _ := c.s.Node(node)
 	for _, i := range n.Active {
-		r := configured{&c.s.Resources[i], map[string]string{}}
+		r := runningPrimitive{&c.s.Resources[i], map[string]string{}}
 		maps.Copy(r.params, c.ev.Params(i, n.Index))
 		for k := 0; r.Config != nil && k < len(r.Config.Ops); k++ {
 			maps.Copy(r.params, c.ev.OpParams(&r.Config.Ops[k], n.Index))
@@ -101,7 +101,7 @@ func (c *Cluster) configuredOn(node string) (all []configured) {
 }
 
 // addResource copies into a the settings that matter for probing, from a resource r that runs on the same node.
-func (a *Address) addResource(r configured) {
+func (a *Address) addResource(r runningPrimitive) {
 	checked, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
 	switch agent := agentOf(r.Resource); {
 	case r.BaseID == a.Resource:
@@ -119,15 +119,15 @@ func (a *Address) addResource(r configured) {
 
 // proberAndStandbys returns the node that probes the address, and the nodes that could take the address over. A standby is
 // preferred as the prober, because it is on the same network.
-func (c *Cluster) proberAndStandbys(f VirtualIP) (prober string, standbys []Standby) {
-	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == f.Resource })
+func (c *Cluster) proberAndStandbys(vip VirtualIP) (prober string, standbys []Standby) {
+	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == vip.Resource })
 	for _, i := range c.s.NodesByName {
 		n := &c.s.Nodes[i]
-		if n.Name == f.Node || !runsAgents(n) || n.Maintenance || !c.Online(n.Name) {
+		if n.Name == vip.Node || !runsAgents(n) || n.Maintenance || !c.Online(n.Name) {
 			continue
 		}
 		prober = cmp.Or(prober, n.Name)
-		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(f.Behind, r.BaseID) }
+		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(vip.Behind, r.BaseID) }
 		if c.eligible.Allows(c.s.Resources[address].Index, i) {
 			directs := slices.ContainsFunc(n.Active, func(r status.ResID) bool { return agentOf(&c.s.Resources[r]).Type == "ipvs" })
 			standbys = append(standbys, Standby{Node: n.Name, Warm: !slices.ContainsFunc(c.absentOn(i), wouldStart), Directs: directs})

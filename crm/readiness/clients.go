@@ -124,30 +124,30 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		return (usedToWork || serverIsGone) && clientsNeedIt
 	}
 	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
-	pages := lists.Filter(seen, func(o Observation) bool { return o.PageFault != "" })
-	rest := lists.Filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
+	brokenPages := lists.Filter(seen, func(o Observation) bool { return o.PageFault != "" })
+	unconfirmed := lists.Filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
 	switch {
 	case misaddressed != nil:
 		o := misaddressed[0]
 		return f.With(Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(a.Address, o.Number), o.Remote.Sender))
 	case slices.ContainsFunc(faults, isOutage):
 		return a.withRemedy(f, faults, openStandby).With(Faulty, a.describe(faults))
-	case faults != nil || pages != nil:
-		return a.withRemedy(f, faults, "").With(Unreached, a.describe(append(faults, pages...)))
+	case faults != nil || brokenPages != nil:
+		return a.withRemedy(f, faults, "").With(Unreached, a.describe(append(faults, brokenPages...)))
 	case slices.ContainsFunc(seen, func(o Observation) bool { return o.Remote.Outcome == Deferred }):
 		return f.With(Unanswered, "the firewall on "+a.Node+" limits connections, so not all ports have been asked yet")
 	case seen == nil:
 		return f.With(NotChecked, "no client port of "+a.Address.String()+" is known")
 	case served == nil:
-		return f.With(NotChecked, a.describe(rest))
+		return f.With(NotChecked, a.describe(unconfirmed))
 	}
 	answered := lists.Filter(served, func(o Observation) bool { return !o.Remote.Failed() })
 	text := ""
 	if answered != nil {
 		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Prober, a.Node), a.Address, join(answered, ", ", Observation.String))
 	}
-	if rest != nil {
-		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(rest), "; "))
+	if unconfirmed != nil {
+		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(unconfirmed), "; "))
 	}
 	return f.With(Passed, text)
 }
@@ -176,7 +176,7 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 		f.Remedy = fmt.Sprintf(`Repair the web server behind %s. If the change is intended, run "systemctl reload systoled" on %s.`, a.Address, a.Node)
 		return f
 	}
-	o, ignore := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
+	o, disableCommand := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
 	var closed []Port
 	var commands []string
 	for _, fault := range lists.Filter(faults, func(o Observation) bool { return o.Local.Outcome != Refused }) {
@@ -188,7 +188,7 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 	f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there.", openPorts(closed, a.Node), a.Address)
 	switch {
 	case o.Local.Outcome == Refused:
-		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, ignore)
+		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, disableCommand)
 		return f
 	case o.Forwarded && o.Remote.Outcome == Refused: // a director refuses when all its real servers are down
 		f.Command = "crm lvs status"
@@ -206,7 +206,7 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 		f.Remedy += fmt.Sprintf(" The port is open on %s, so %q may serve the clients meanwhile.", openStandby, f.Command)
 	}
 	if a.Prober != "" {
-		f.Remedy += fmt.Sprintf(" If only %s is shut out, %q ends this check.", a.Prober, ignore)
+		f.Remedy += fmt.Sprintf(" If only %s is shut out, %q ends this check.", a.Prober, disableCommand)
 	}
 	return f
 }
@@ -234,7 +234,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
 	var faults []string
 	var closed []Port
-	isBroken := false
+	serverIsBroken := false
 	addFault := func(remedy, format string, args ...any) {
 		faults = append(faults, fmt.Sprintf(format, args...))
 		f.Remedy = cmp.Or(f.Remedy, remedy)
@@ -249,12 +249,12 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 			addFault("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
 		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
 		case o.Bound == nil:
-			isBroken = true
+			serverIsBroken = true
 			addFault("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
 		case !o.CoversAddress:
 			addFault(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
 		case o.Fault != "":
-			isBroken = true
+			serverIsBroken = true
 			addFault("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
 		}
 	}
@@ -265,7 +265,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	if closed != nil {
 		f.Remedy = strings.TrimSuffix(openPorts(closed, s.Node)+". "+f.Remedy, ". ")
 	}
-	if isBroken { // a drill would send the clients to that server
+	if serverIsBroken { // a drill would send the clients to that server
 		f.Command = "crm health --check"
 		f.Remedy += fmt.Sprintf(`, then run %q. If clients do not use that port, list theirs in place of "none" in "crm resource meta %s set %s none".`,
 			f.Command, a.Resource, ClientPorts)

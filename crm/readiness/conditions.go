@@ -29,12 +29,12 @@ type Outline struct {
 
 // Outlines returns an Outline for each service.
 func (c *Cluster) Outlines() (all []Outline) {
-	for _, v := range c.Catalog().Services {
-		o := Outline{Name: v.Name}
-		for _, part := range v.Parts {
+	for _, service := range c.Catalog().Services {
+		o := Outline{Name: service.Name}
+		for _, part := range service.Parts {
 			o.Resources = append(o.Resources, part.ID)
 		}
-		for _, r := range v.Primitives() {
+		for _, r := range service.Primitives() {
 			o.Resources = append(o.Resources, r.BaseID)
 			if IsSite(agentOf(r)) {
 				o.Sites = append(o.Sites, r.BaseID)
@@ -77,9 +77,9 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 			e.Forecast = e.Forecast.Without(f.Resource, f.Node)
 		}
 	}
-	for _, v := range services {
+	for _, service := range services {
 		e.Forecast.Conditions = append(e.Forecast.Conditions,
-			forecast.Conditions{Service: v.Name, Serving: e.servingCondition(v), Ready: e.readyCondition(v), Notes: e.notes(v)})
+			forecast.Conditions{Service: service.Name, Serving: e.servingCondition(service), Ready: e.readyCondition(service), Notes: e.notes(service)})
 	}
 	return e.Forecast
 }
@@ -87,8 +87,8 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 // withoutStale drops the findings about an address that has left their node since, or that is not probed now.
 func withoutStale(services []Outline, all []Finding) []Finding {
 	vips := map[string]VirtualIP{}
-	for _, v := range services {
-		for _, f := range v.VirtualIPs {
+	for _, service := range services {
+		for _, f := range service.VirtualIPs {
 			vips[f.Resource] = f
 		}
 	}
@@ -99,22 +99,22 @@ func withoutStale(services []Outline, all []Finding) []Finding {
 }
 
 // servingCondition is false or unknown if a problem says so, and otherwise follows from the probes of the virtual IPs.
-func (e Evidence) servingCondition(v Outline) forecast.Condition {
+func (e Evidence) servingCondition(service Outline) forecast.Condition {
 	for _, p := range e.Problems {
-		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
+		if status := bestServingStatus(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, service.has) {
 			return e.fromProblem(status, p)
 		}
 	}
 	for _, p := range e.Problems {
-		if p.Kind == problem.Degraded && slices.Contains(v.Sites, p.Subject) { // a page must fail twice to be an outage
+		if p.Kind == problem.Degraded && slices.Contains(service.Sites, p.Subject) { // a page must fail twice to be an outage
 			return e.fromProblem(forecast.ConditionUnknown, p)
 		}
 	}
 	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "it has no virtual IP that is running and managed"}}
-	if len(v.VirtualIPs) > 0 {
+	if len(service.VirtualIPs) > 0 {
 		all = nil
 	}
-	for _, vip := range v.VirtualIPs {
+	for _, vip := range service.VirtualIPs {
 		all = append(all, e.servingAt(vip))
 	}
 	// Choose the first status in this order. An address that answers outranks one that cannot be probed, such as a private one.
@@ -124,8 +124,8 @@ func (e Evidence) servingCondition(v Outline) forecast.Condition {
 	})
 }
 
-// servingDespite returns the best Serving status that a service can have while it has problem p.
-func servingDespite(p problem.Problem) forecast.ConditionStatus {
+// bestServingStatus returns the best Serving status that a service can have while it has problem p.
+func bestServingStatus(p problem.Problem) forecast.ConditionStatus {
 	switch p.Kind {
 	case problem.NoQuorum, problem.PairWaits, problem.Unfenced:
 		return forecast.ConditionUnknown
@@ -164,8 +164,8 @@ func (e Evidence) servingAt(vip VirtualIP) forecast.Condition {
 }
 
 // readyCondition judges by the forecast first, then by the open problems, and last by the standby's findings.
-func (e Evidence) readyCondition(v Outline) forecast.Condition {
-	parts := slices.DeleteFunc(slices.Clone(e.Forecast.Services), func(s forecast.Service) bool { return s.Whole() != v.Name })
+func (e Evidence) readyCondition(service Outline) forecast.Condition {
+	parts := slices.DeleteFunc(slices.Clone(e.Forecast.Services), func(s forecast.Service) bool { return s.Whole() != service.Name })
 	if len(parts) == 0 {
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "it does not run on exactly one node"}
 	}
@@ -184,25 +184,25 @@ func (e Evidence) readyCondition(v Outline) forecast.Condition {
 	if worst.Verdict == forecast.AtRisk {
 		return forecast.Condition{Status: forecast.ConditionFalse, Evidence: worst.Cause.String()}
 	}
-	return e.readyByFindings(v, worst)
+	return e.readyByFindings(service, worst)
 }
 
 // readyByFindings returns the Ready condition from the standby's checks, given that no open problem endangers the failover s. If
 // all checks have passed, the condition has the age of the oldest one.
-func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condition {
+func (e Evidence) readyByFindings(service Outline, failover forecast.Service) forecast.Condition {
 	ready := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "no standby has a check for it"}
-	if s.Verdict == forecast.Unknown {
-		ready = forecast.Condition{Status: forecast.ConditionUnknown, Evidence: s.Cause.String()}
+	if failover.Verdict == forecast.Unknown {
+		ready = forecast.Condition{Status: forecast.ConditionUnknown, Evidence: failover.Cause.String()}
 	}
 	for _, f := range e.Findings {
-		onStandby := f.Node == s.To || s.To == "" && f.Node != s.Node
-		involved := v.has(f.Resource) || s.ReliesOnCheck(f.Resource, f.Node) || f.Resource == "" && onStandby
+		onStandby := f.Node == failover.To || failover.To == "" && f.Node != failover.Node
+		involved := service.has(f.Resource) || failover.ReliesOnCheck(f.Resource, f.Node) || f.Resource == "" && onStandby
 		passed := e.fromFinding(forecast.ConditionTrue, f, f.Node+" has passed its checks")
 		switch {
 		case !involved, f.Check.ConcernsServing(): // irrelevant to this failover
 		case !f.Verdict.Concludes():
 			return e.fromFinding(forecast.ConditionUnknown, f, f.String())
-		case !onStandby, s.Verdict == forecast.Unknown: // a result, but no proof that the standby is ready
+		case !onStandby, failover.Verdict == forecast.Unknown: // a result, but no proof that the standby is ready
 		case f.Resource == "": // the standby has run no checks at all
 			return e.fromFinding(forecast.ConditionNotChecked, f, f.String())
 		case passed.AgeMS >= ready.AgeMS:
@@ -212,9 +212,9 @@ func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condit
 	return ready
 }
 
-func (e Evidence) notes(v Outline) (notes []string) {
+func (e Evidence) notes(service Outline) (notes []string) {
 	for _, f := range e.Findings {
-		if f.Verdict == Noted && v.has(f.Resource) {
+		if f.Verdict == Noted && service.has(f.Resource) {
 			notes = append(notes, f.String())
 		}
 	}

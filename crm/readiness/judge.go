@@ -31,23 +31,23 @@ var programDirs = []string{
 }
 
 // Judge turns the result of a task's validate-all into a finding.
-func (c *Cluster) Judge(d Task, res resources.Result, m Machine) Finding {
-	f := Finding{Key: d.Key, Node: d.Op.Node, Runs: d.Runs}
+func (c *Cluster) Judge(task Task, res resources.Result, m Machine) Finding {
+	f := Finding{Key: task.Key, Node: task.Op.Node, Runs: task.Runs}
 	fault := Faulty
 	message := cmp.Or(res.Reason, fmt.Sprintf("validate-all exited with status %d", res.Code))
 	switch {
 	case res.Status == resources.StatusTimeout:
 		fault = Hung
-		message = fmt.Sprintf("the validation did not finish within %v", d.Op.Timeout)
+		message = fmt.Sprintf("the validation did not finish within %v", task.Op.Timeout)
 	case res.Code == resources.ErrUnimplemented:
 		return f.With(NotChecked, "its agent cannot validate")
-	case !res.Failed(d.Op):
+	case !res.Failed(task.Op):
 		return f.With(Passed, "")
 	}
-	failed := failure{Cluster: c, task: d, result: res, machine: m}
-	prerequisites := c.prerequisites(d.Resource)
-	for _, r := range c.absentOn(d.node) {
-		if r.BaseID == d.Resource {
+	failed := failure{Cluster: c, task: task, result: res, machine: m}
+	prerequisites := c.prerequisites(task.Resource)
+	for _, r := range c.absentOn(task.node) {
+		if r.BaseID == task.Resource {
 			continue
 		}
 		if failed.mentions(r) || prerequisites[r.BaseID] && failed.mayLack(r) {
@@ -88,7 +88,7 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 	case !Ran(f.result):
 		return false
 	case !f.machine.Native(agent) && f.result.Code == resources.ErrInstalled: // a third-party agent misses a file
-		return !isNetwork(provider) && !slices.ContainsFunc(f.missing(), isProgram)
+		return !isNetwork(provider) && !slices.ContainsFunc(f.missingPaths(), isProgram)
 	case !f.machine.Native(agent): // we cannot know what a third-party agent needs
 		return true
 	case agent.Type == "Filesystem": // any non-network resource may provide the block device
@@ -101,7 +101,7 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 		return false
 	}
 	// The prerequisite is a unit or a third-party agent, which may create any data file or add any address.
-	lacksData := slices.ContainsFunc(f.missing(), func(path string) bool { return !isProgram(path) })
+	lacksData := slices.ContainsFunc(f.missingPaths(), func(path string) bool { return !isProgram(path) })
 	return lacksData || len(addressesIn(f.result.Reason)) > 0
 }
 
@@ -113,7 +113,7 @@ func (f failure) paths() (all []string) {
 	return all
 }
 
-func (f failure) missing() []string { return slices.DeleteFunc(f.paths(), f.machine.Exists) }
+func (f failure) missingPaths() []string { return slices.DeleteFunc(f.paths(), f.machine.Exists) }
 
 func isProgram(path string) bool { return Within(path, programDirs...) }
 

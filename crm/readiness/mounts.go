@@ -104,21 +104,21 @@ func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.R
 		return nil
 	}
 	mayUseFiles := knownToSystemd(agent) || risk.Of(agent) == risk.Data
-	after, with := graphs.after.from(r.BaseID), graphs.with.from(r.BaseID)
+	after, with := graphs.startsAfter.reachableFrom(r.BaseID), graphs.colocatedWith.reachableFrom(r.BaseID)
 	for _, disk := range disks {
-		m := Mount{Resource: disk.BaseID}
+		mount := Mount{Resource: disk.BaseID}
 		switch {
-		case after[m.Resource] && with[m.Resource]:
-			m.Tie = Stacked
-		case mayUseFiles && after[m.Resource] && c.eligible.Allows(disk.Index, n.Index):
-			m.Tie = Ordered
-		case mayUseFiles && with[m.Resource] && !graphs.perhapsAfter.from(m.Resource)[r.BaseID]:
-			m.Tie = Colocated
+		case after[mount.Resource] && with[mount.Resource]:
+			mount.Tie = Stacked
+		case mayUseFiles && after[mount.Resource] && c.eligible.Allows(disk.Index, n.Index):
+			mount.Tie = Ordered
+		case mayUseFiles && with[mount.Resource] && !graphs.anyOrderAfter.reachableFrom(mount.Resource)[r.BaseID]:
+			mount.Tie = Colocated
 		default:
 			continue
 		}
-		if m.Dir = MountPoint(agentOf(disk), c.ev.Params(disk.Index, n.Index)); m.Dir != "" {
-			all = append(all, m)
+		if mount.Dir = MountPoint(agentOf(disk), c.ev.Params(disk.Index, n.Index)); mount.Dir != "" {
+			all = append(all, mount)
 		}
 	}
 	return all
@@ -131,27 +131,27 @@ func unitPath(unit string) string {
 }
 
 // dependencies has three graphs over primitives: mandatory colocations, mandatory start orders, and orders of any kind.
-type dependencies struct{ with, after, perhapsAfter graph }
+type dependencies struct{ colocatedWith, startsAfter, anyOrderAfter graph }
 
 func (c *Cluster) readDependencies() dependencies {
-	t := dependencies{graph{}, graph{}, graph{}}
+	deps := dependencies{graph{}, graph{}, graph{}}
 	for _, b := range c.eligible.Bonds {
 		if b.Binds() {
-			t.with.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
+			deps.colocatedWith.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
 		}
 	}
 	for _, r := range c.ev.Resources() {
 		if len(r.Members) > 1 && effective.TruthOr(c.ev.Meta(r)["ordered"], true) {
-			t.after.chain(r.Members)
-			t.perhapsAfter.chain(r.Members)
+			deps.startsAfter.chain(r.Members)
+			deps.anyOrderAfter.chain(r.Members)
 		}
 	}
 	for _, constraint := range c.s.Config.Constraints {
 		if o, ok := constraint.(*model.Order); ok {
-			t.order(c.steps(o), mandatory(o))
+			deps.addOrder(c.steps(o), mandatory(o))
 		}
 	}
-	return t
+	return deps
 }
 
 func mandatory(o *model.Order) bool {
@@ -192,13 +192,13 @@ func (c *Cluster) steps(o *model.Order) (all []step) {
 	return all
 }
 
-func (t dependencies) order(steps []step, mandatory bool) {
+func (deps dependencies) addOrder(steps []step, mandatory bool) {
 	for i := 1; i < len(steps); i++ {
 		first, then := steps[i-1], steps[i]
-		t.perhapsAfter.link(then.ids, first.ids)
+		deps.anyOrderAfter.link(then.ids, first.ids)
 		firstRuns := first.action == "start" || first.action == "promote"
 		if mandatory && firstRuns && then.action == "start" {
-			t.after.link(then.ids, first.ids)
+			deps.startsAfter.link(then.ids, first.ids)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (c *Cluster) UnitsBefore(resource, node string) (units []string) {
 	if !known {
 		return nil
 	}
-	before := c.readDependencies().after.from(resource)
+	before := c.readDependencies().startsAfter.reachableFrom(resource)
 	for _, i := range n.Active {
 		if r := &c.s.Resources[i]; before[r.BaseID] && r.Managed && IsUnit(agentOf(r)) {
 			units = append(units, agentOf(r).Type)

@@ -48,8 +48,8 @@ func PredictMove(before, after *cib.Element, now time.Time) (Move, []Blocker) {
 	m := Move{Starts: map[string][]string{}, Stops: map[string][]string{}}
 	served := map[string]bool{} // by primitive: whether it runs, or is promoted, anywhere after the move
 	for at, r := range next {
-		served[at.resource] = served[at.resource] || serves(r)
-		if old[at] == nil || serves(r) && !serves(old[at]) {
+		served[at.resource] = served[at.resource] || providesService(r)
+		if old[at] == nil || providesService(r) && !providesService(old[at]) {
 			m.Starts[at.node] = append(m.Starts[at.node], at.resource)
 		}
 	}
@@ -58,14 +58,14 @@ func PredictMove(before, after *cib.Element, now time.Time) (Move, []Blocker) {
 		if next[at] == nil {
 			m.Stops[at.node] = append(m.Stops[at.node], at.resource)
 		}
-		if serves(r) && !served[at.resource] {
+		if providesService(r) && !served[at.resource] {
 			lost = append(lost, r)
 		}
 	}
 	if lost == nil {
 		return m, nil
 	}
-	return m, []Blocker{oldCluster.outage(lost, newCluster)}
+	return m, []Blocker{oldCluster.outageBlocker(lost, newCluster)}
 }
 
 // maxTransitions limits the simulation. It is enough for several promotable clones that depend on each other.
@@ -91,12 +91,12 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 	return all
 }
 
-func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
+func providesService(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
-// outage returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if the
+// outageBlocker returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if the
 // stop is evidently intended: no other node may run them, or the user has put all their nodes in standby. It is not fatal either
 // if another node is available for a promotion, because the agent may yet give that node a promotion score.
-func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
+func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker {
 	var names, reasons []string
 	var absent []*status.Node // the nodes that they leave, and those that cannot take over
 	hasStandby, mayBePromoted := false, false
@@ -109,7 +109,7 @@ func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
 				continue
 			}
 			hasStandby = true
-			if why := unavailable(n); why != "" {
+			if why := whyUnavailable(n); why != "" {
 				reasons = append(reasons, name+" is "+why)
 				absent = append(absent, n)
 			} else if r.Promotable {
@@ -117,20 +117,20 @@ func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Blocker {
 			}
 		}
 	}
-	o := Blocker{Harmful, list(names) + " would stop, because no other node can take over (" + cmp.Or(list(reasons), `see "crm health"`) + ")"}
+	blocker := Blocker{Harmful, joinSorted(names) + " would stop, because no other node can take over (" + cmp.Or(joinSorted(reasons), `see "crm health"`) + ")"}
 	allPutInStandby := reasons != nil && !slices.ContainsFunc(absent, notPutInStandby)
 	if hasStandby && !mayBePromoted && !allPutInStandby {
-		o.Weight = Fatal
+		blocker.Weight = Fatal
 	}
-	return o
+	return blocker
 }
 
 // notPutInStandby reports whether the user has not put the node in standby. A standby caused by on-fail=standby does not count.
 func notPutInStandby(n *status.Node) bool { return !cib.True(n.Attributes["standby"]) }
 
-func list(words []string) string { return strings.Join(lists.SortedSet(words), ", ") }
+func joinSorted(words []string) string { return strings.Join(lists.SortedSet(words), ", ") }
 
-func unavailable(n *status.Node) string {
+func whyUnavailable(n *status.Node) string {
 	switch {
 	case !n.Online:
 		return "offline"
@@ -146,7 +146,7 @@ func unavailable(n *status.Node) string {
 func (c *Cluster) Concerns(m Move, node string) func(k Key, peer string) bool {
 	needed := map[string]map[string]bool{}
 	for target, primitives := range m.Starts {
-		needed[target] = c.withContext(primitives)
+		needed[target] = c.withPrerequisitesAndParents(primitives)
 	}
 	return func(k Key, peer string) bool {
 		if k.Check == Unmountable {
@@ -156,8 +156,8 @@ func (c *Cluster) Concerns(m Move, node string) func(k Key, peer string) bool {
 	}
 }
 
-// withContext adds to some primitives their prerequisites, and the groups and clones around them.
-func (c *Cluster) withContext(primitives []string) map[string]bool {
+// withPrerequisitesAndParents adds to some primitives their prerequisites, and the groups and clones around them.
+func (c *Cluster) withPrerequisitesAndParents(primitives []string) map[string]bool {
 	all := map[string]bool{}
 	for _, id := range primitives {
 		maps.Copy(all, c.prerequisites(id))

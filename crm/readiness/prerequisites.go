@@ -31,11 +31,11 @@ func (c *Cluster) absentOn(n status.NodeID) (all []*status.Resource) {
 
 // prerequisites returns the IDs of the primitives that the primitive id is ordered after or colocated with, transitively.
 func (c *Cluster) prerequisites(id string) map[string]bool {
-	if c.needs == nil {
-		c.readNeeds()
+	if c.prerequisiteGraph == nil {
+		c.buildPrerequisiteGraph()
 	}
 	if c.prerequisitesOf[id] == nil {
-		c.prerequisitesOf[id] = c.needs.from(id)
+		c.prerequisitesOf[id] = c.prerequisiteGraph.reachableFrom(id)
 	}
 	return c.prerequisitesOf[id]
 }
@@ -48,8 +48,8 @@ func (c *Cluster) SortByStart(ids []string) {
 // graph maps the ID of a primitive to the IDs of the primitives that it directly depends on.
 type graph map[string][]string
 
-// from returns all that a primitive depends on, directly or not.
-func (g graph) from(id string) map[string]bool {
+// reachableFrom returns all that a primitive depends on, directly or not.
+func (g graph) reachableFrom(id string) map[string]bool {
 	found := map[string]bool{}
 	for queue := []string{id}; len(queue) > 0; queue = queue[1:] {
 		for _, first := range g[queue[0]] {
@@ -62,16 +62,16 @@ func (g graph) from(id string) map[string]bool {
 	return found
 }
 
-func (c *Cluster) readNeeds() {
-	c.needs = graph{}
+func (c *Cluster) buildPrerequisiteGraph() {
+	c.prerequisiteGraph = graph{}
 	c.prerequisitesOf = map[string]map[string]bool{}
 	for _, b := range c.eligible.Bonds {
 		if b.Score > 0 {
-			c.needs.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
+			c.prerequisiteGraph.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
 		}
 	}
 	for _, r := range c.ev.Resources() {
-		c.needs.chain(r.Members)
+		c.prerequisiteGraph.chain(r.Members)
 	}
 	for _, constraint := range c.s.Config.Constraints {
 		if o, ok := constraint.(*model.Order); ok {
@@ -81,7 +81,7 @@ func (c *Cluster) readNeeds() {
 					sequence = append(sequence, c.ev.Named(name)...)
 				}
 			}
-			c.needs.chain(sequence)
+			c.prerequisiteGraph.chain(sequence)
 		}
 	}
 }

@@ -22,12 +22,12 @@ import (
 // for a node, and pass the result of each validate-all to [Cluster.Judge]. It never runs a check itself. It caches its
 // answers, and so is not safe for concurrent use.
 type Cluster struct {
-	s               *status.Status
-	ev              *status.Evaluator
-	eligible        placement.Eligibility
-	needs           graph                      // see prerequisites.go; nil until it is needed
-	prerequisitesOf map[string]map[string]bool // caches Cluster.prerequisites
-	virtualIPs      []VirtualIP                // nil until they are needed
+	s                 *status.Status
+	ev                *status.Evaluator
+	eligible          placement.Eligibility
+	prerequisiteGraph graph                      // see prerequisites.go; nil until it is needed
+	prerequisitesOf   map[string]map[string]bool // caches Cluster.prerequisites
+	virtualIPs        []VirtualIP                // nil until they are needed
 }
 
 // Read reads a cib element.

@@ -76,24 +76,24 @@ func (c *Cluster) FileLists() (lists []FileList) {
 			continue
 		}
 		listed[r.BaseID] = true
-		patterns := c.namedFiles(r)
+		patterns := c.agentConfigFiles(r)
 		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[SameFiles] == r.Meta[SameFiles]
 		if !inherited {
 			patterns = append(ReadSetting(r.Meta[SameFiles]).Paths, patterns...)
 		}
 		var units []string
-		if IsUnit(agentOf(r)) && c.hasOneConfiguration(r) && !c.listsAround(r).Only {
+		if IsUnit(agentOf(r)) && c.hasOneConfiguration(r) && !c.mergedSetting(r).Only {
 			units = []string{r.BaseID}
 		}
 		if len(patterns)+len(units) > 0 {
-			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesAlike(r), index: r.Index})
+			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesToCompare(r), index: r.Index})
 		}
 	}
 	return lists
 }
 
-// nodesAlike returns the nodes that may run r. If r has the parameter [resources.InPlaceOf], it adds the named resource's nodes.
-func (c *Cluster) nodesAlike(r *status.Resource) []string {
+// nodesToCompare returns the nodes that may run r. If r has the parameter [resources.InPlaceOf], it adds the named resource's nodes.
+func (c *Cluster) nodesToCompare(r *status.Resource) []string {
 	nodes := c.nodesFor(r)
 	original := c.ev.Params(r.Index, status.NoNode)[resources.InPlaceOf]
 	if i := slices.IndexFunc(c.s.Resources, func(o status.Resource) bool { return o.ID == original }); i >= 0 {
@@ -110,10 +110,10 @@ func webDirs(agent resources.AgentID) []string {
 	return nil
 }
 
-// namedFiles returns the configuration files that r's agent reads, without those that same-files lists already. It returns nil if
+// agentConfigFiles returns the configuration files that r's agent reads, without those that same-files lists already. It returns nil if
 // the paths depend on the node, as they can with per-node parameters.
-func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
-	listed := c.listsAround(r)
+func (c *Cluster) agentConfigFiles(r *status.Resource) (paths []string) {
+	listed := c.mergedSetting(r)
 	if listed.Only || c.s.Bundled(r.Index) {
 		return nil
 	}
@@ -131,8 +131,8 @@ func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	})
 }
 
-// listsAround merges the same-files settings of a resource, its group and its clone.
-func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
+// mergedSetting merges the same-files settings of a resource, its group and its clone.
+func (c *Cluster) mergedSetting(r *status.Resource) (all Setting) {
 	for outer := r.Index; outer != status.NoRes; outer = c.s.Resources[outer].Parent {
 		s := ReadSetting(c.s.Resources[outer].Meta[SameFiles])
 		all.Paths = append(all.Paths, s.Paths...)
@@ -144,7 +144,7 @@ func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
 // hasOneConfiguration reports whether r's configuration should be identical on all nodes. The instances of a clone often differ,
 // for example in a server ID, so a clone counts only if it is a unit behind a virtual IP.
 func (c *Cluster) hasOneConfiguration(r *status.Resource) bool {
-	return !c.cloned(r) || c.servedFrom(r) != ""
+	return !c.cloned(r) || c.activeNodeOfClone(r) != ""
 }
 
 // filesOn returns the configuration files that a primitive's agent reads on a node.

@@ -40,17 +40,17 @@ func (c *Cluster) Tasks(node string) []Task {
 }
 
 // ComparesUsage reports whether the task must also compare the files and programs of a server with those on its active node.
-func (d Task) ComparesUsage() bool {
-	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
+func (task Task) ComparesUsage() bool {
+	return task.Check == Validation && task.Peer != "" && IsServer(task.Op.Agent)
 }
 
 // WithVersions adds a [Versions] check for each validation of a server or web site that is active on another node.
 func WithVersions(tasks []Task) []Task {
-	for _, d := range tasks {
-		siteElsewhere := d.Check == Validation && d.Peer != "" && IsSite(d.Op.Agent)
-		if d.ComparesUsage() || siteElsewhere {
-			d.Check = Versions
-			tasks = append(tasks, d)
+	for _, task := range tasks {
+		siteElsewhere := task.Check == Validation && task.Peer != "" && IsSite(task.Op.Agent)
+		if task.ComparesUsage() || siteElsewhere {
+			task.Check = Versions
+			tasks = append(tasks, task)
 		}
 	}
 	return tasks
@@ -117,7 +117,7 @@ func (c *Cluster) restartValidations(here *status.Node) (tasks []Task) {
 		}
 		covered[r.BaseID] = true
 		peer := c.promotedOn(r.BaseID)
-		if active := c.servedFrom(r); active != "" && active != here.Name {
+		if active := c.activeNodeOfClone(r); active != "" && active != here.Name {
 			peer = active
 		}
 		tasks = append(tasks, Task{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: peer, Runs: true, node: here.Index})

@@ -46,12 +46,12 @@ type VirtualIP struct {
 }
 
 // SkipReason returns why the address is not probed as a client; "" if it is.
-func (f VirtualIP) SkipReason() string {
+func (vip VirtualIP) SkipReason() string {
 	switch {
-	case f.Ports != nil && len(f.Ports) == 0:
-		return f.Resource + " has " + ClientPorts + "=none"
-	case f.Partial:
-		return "a resource behind " + f.Address.String() + " is not running, or is unmanaged"
+	case vip.Ports != nil && len(vip.Ports) == 0:
+		return vip.Resource + " has " + ClientPorts + "=none"
+	case vip.Partial:
+		return "a resource behind " + vip.Address.String() + " is not running, or is unmanaged"
 	}
 	return ""
 }
@@ -76,9 +76,9 @@ func (c *Cluster) VirtualIPs() []VirtualIP {
 }
 
 func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
-	f := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
-	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // an invalid value was reported when it was configured
-	f.Partial = isChanging(r)
+	vip := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
+	vip.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // an invalid value was reported when it was configured
+	vip.Partial = isChanging(r)
 	works := map[string]bool{} // by primitive: whether at least one instance is managed and runs normally
 	for i := range c.s.Resources {
 		other := &c.s.Resources[i]
@@ -87,11 +87,11 @@ func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
 		}
 	}
 	for id, working := range works {
-		f.Behind = append(f.Behind, id)
-		f.Partial = f.Partial || !working
+		vip.Behind = append(vip.Behind, id)
+		vip.Partial = vip.Partial || !working
 	}
-	slices.Sort(f.Behind)
-	return f
+	slices.Sort(vip.Behind)
+	return vip
 }
 
 func isChanging(r *status.Resource) bool {

@@ -48,7 +48,7 @@ func (c *Cluster) Workloads(node string) (all []Workload) {
 	for _, r := range c.probedOn(n) {
 		runs := slices.ContainsFunc(n.Active, func(i status.ResID) bool { return c.s.Resources[i].BaseID == r.BaseID })
 		if runs || c.eligible.Allows(r.Index, n.Index) {
-			all = append(all, Workload{Op: c.validateAll(r, n), Server: risk.Server(agentOf(r)), Config: c.filesOn(r, n.Index), Listed: c.listsAround(r).Paths,
+			all = append(all, Workload{Op: c.validateAll(r, n), Server: risk.Server(agentOf(r)), Config: c.filesOn(r, n.Index), Listed: c.mergedSetting(r).Paths,
 				ForeignStorage: c.hasForeignStorage(r), Runs: runs, Managed: r.Managed && !n.Maintenance})
 		}
 	}
@@ -69,15 +69,15 @@ func (c *Cluster) hasForeignStorage(r *status.Resource) bool {
 	return false
 }
 
-// servedFrom returns the active node of a cloned unit, which is the one with the virtual IP that depends on the unit.
+// activeNodeOfClone returns the active node of a cloned unit, which is the one with the virtual IP that depends on the unit.
 // It returns "" without such an address, and for a database, whose instances have settings of their own.
-func (c *Cluster) servedFrom(r *status.Resource) string {
+func (c *Cluster) activeNodeOfClone(r *status.Resource) string {
 	if !IsUnit(agentOf(r)) || !c.cloned(r) || risk.IsDatabase(agentOf(r).Type) {
 		return ""
 	}
-	for _, f := range c.VirtualIPs() {
-		if c.prerequisites(f.Resource)[r.BaseID] {
-			return f.Node
+	for _, vip := range c.VirtualIPs() {
+		if c.prerequisites(vip.Resource)[r.BaseID] {
+			return vip.Node
 		}
 	}
 	return ""

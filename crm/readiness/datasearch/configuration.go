@@ -73,14 +73,14 @@ func (m *machine) declaredState() []string {
 	for _, parent := range []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
 		for _, e := range m.list(parent, maxUnitFiles) {
 			if filepath.Ext(e.Name()) == ".service" {
-				dirs = append(dirs, stateIn(string(samefiles.ReadText(m.root+filepath.Join(parent, e.Name()))))...)
+				dirs = append(dirs, stateDirsInUnitFile(string(samefiles.ReadText(m.root+filepath.Join(parent, e.Name()))))...)
 			}
 		}
 	}
-	return m.places(dirs)
+	return m.dataPaths(dirs)
 }
 
-func stateIn(unitFile string) (dirs []string) {
+func stateDirsInUnitFile(unitFile string) (dirs []string) {
 	for line := range strings.Lines(unitFile) {
 		key, names, _ := strings.Cut(line, "=")
 		if strings.TrimSpace(key) != "StateDirectory" {

@@ -62,30 +62,30 @@ type request struct {
 // Search returns a report for each service. It adds the traces (files left behind) that the peers have found on their disks.
 func (s *Searcher) Search(ctx context.Context, services []Service, peers []Record) ([]leftbehind.Report, error) {
 	c := readiness.Read(s.CIB().Root(), time.Now())
-	o := request{
+	req := request{
 		Node: s.Node, Services: services, Known: s.readRecord(),
 		MountPoints: c.MountPoints(), Except: c.Exceptions(), RootOnly: c.MountsElsewhere(s.Node),
 	}
 	for _, peer := range peers {
-		o.Peers = append(o.Peers, peer.Names...)
-		o.Known.Twins = append(o.Known.Twins, peer.Twins...)
+		req.Peers = append(req.Peers, peer.Names...)
+		req.Known.Twins = append(req.Known.Twins, peer.Twins...)
 	}
-	reports, err := o.runInChild(ctx)
+	reports, err := req.runInChild(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("search for data that would not move: %w", err)
 	}
 	for i, v := range services {
 		for _, peer := range peers {
-			reports[i].Traces = append(reports[i].Traces, v.leftBehind(peer.Traces, o.Except)...)
+			reports[i].Traces = append(reports[i].Traces, v.leftBehind(peer.Traces, req.Except)...)
 		}
 	}
 	return reports, nil
 }
 
-func (o request) runInChild(ctx context.Context) (reports []leftbehind.Report, _ error) {
+func (req request) runInChild(ctx context.Context) (reports []leftbehind.Report, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, childTimeout)
 	defer cancel()
-	input, err := json.Marshal(o)
+	input, err := json.Marshal(req)
 	if err != nil {
 		return nil, err
 	}
@@ -116,11 +116,11 @@ func RunChild() int {
 }
 
 func serveRequest(ctx context.Context) error {
-	var o request
-	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
+	var req request
+	if err := json.NewDecoder(os.Stdin).Decode(&req); err != nil {
 		return err
 	}
-	m, err := openMachine(o)
+	m, err := openMachine(req)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ type machine struct {
 	// disks are the mount points of local file systems; excluded are all others, which the walk never enters.
 	disks, excluded []string
 	// sharedMounts are the current mount points of the devices that fail over.
-	storage []string
+	sharedMounts []string
 	// aliases maps each directory that fails over to other paths with the same files, such as the source of a bind mount.
 	aliases map[string][]string
 }
@@ -32,35 +32,35 @@ type machine struct {
 // localTypes are the file systems that no other machine sees.
 var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
 
-func openMachine(o request) (*machine, error) {
+func openMachine(req request) (*machine, error) {
 	mounted, err := footprint.Mounts()
 	if err != nil {
 		return nil, err
 	}
-	m := &machine{request: o, excluded: slices.Clone(o.MountPoints)}
+	m := &machine{request: req, excluded: slices.Clone(req.MountPoints)}
 	moving := map[string]bool{} // by device: whether the cluster mounts its root directory, so that it fails over
 	for _, mount := range mounted {
-		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(o.MountPoints, mount.Point)
+		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(req.MountPoints, mount.Point)
 	}
 	for _, mount := range mounted {
-		isLocal := slices.Contains(localTypes, mount.Type) && !moving[mount.Device] && !o.RootOnly
+		isLocal := slices.Contains(localTypes, mount.Type) && !moving[mount.Device] && !req.RootOnly
 		if isLocal || mount.Point == "/" {
 			m.disks = append(m.disks, mount.Point)
 		} else {
 			m.excluded = append(m.excluded, mount.Point)
 		}
 		if moving[mount.Device] {
-			m.storage = append(m.storage, mount.Point)
+			m.sharedMounts = append(m.sharedMounts, mount.Point)
 		}
 	}
 	var listed []string
-	for _, v := range o.Services {
+	for _, v := range req.Services {
 		listed = append(listed, v.Listed...)
 	}
 	if m.aliases, err = footprint.Aliases(listed); err != nil {
 		return nil, err
 	}
-	for _, dir := range o.MountPoints { // also exclude each path with its symbolic links resolved
+	for _, dir := range req.MountPoints { // also exclude each path with its symbolic links resolved
 		if real, ok := m.resolve(filepath.Dir(dir)); ok {
 			m.excluded = append(m.excluded, filepath.Join(real, filepath.Base(dir)))
 		}
@@ -96,22 +96,22 @@ func (m *machine) exists(name string) bool {
 }
 
 // list returns up to limit entries of a directory. It ignores errors, because services may remove directories at any time.
-func (m *machine) list(dir string, most int) []fs.DirEntry {
+func (m *machine) list(dir string, limit int) []fs.DirEntry {
 	f, err := os.OpenFile(m.root+dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	entries, _ := f.ReadDir(most)
+	entries, _ := f.ReadDir(limit)
 	return entries
 }
 
 // descend walks a tree breadth first until it has seen limit entries. visit returns the subdirectories to enter.
-func (m *machine) descend(top string, most int, visit func(dir string, entries []fs.DirEntry) []string) {
-	share := most / 4 // so that one large directory leaves something for the others
-	for queue := []string{top}; len(queue) > 0 && most > 0; queue = queue[1:] {
+func (m *machine) descend(top string, limit int, visit func(dir string, entries []fs.DirEntry) []string) {
+	share := limit / 4 // so that one large directory leaves something for the others
+	for queue := []string{top}; len(queue) > 0 && limit > 0; queue = queue[1:] {
 		entries := m.list(queue[0], share)
-		most -= len(entries) + 1
+		limit -= len(entries) + 1
 		for _, name := range visit(queue[0], entries) {
 			if dir := filepath.Join(queue[0], name); !slices.Contains(m.excluded, dir) {
 				queue = append(queue, dir)
@@ -121,8 +121,8 @@ func (m *machine) descend(top string, most int, visit func(dir string, entries [
 }
 
 // pathsIn returns about limit paths from the upper levels of a tree.
-func (m *machine) pathsIn(tree string, most int) (paths []string) {
-	m.descend(tree, most, func(dir string, entries []fs.DirEntry) []string {
+func (m *machine) pathsIn(tree string, limit int) (paths []string) {
+	m.descend(tree, limit, func(dir string, entries []fs.DirEntry) []string {
 		for _, e := range entries {
 			paths = append(paths, filepath.Join(dir, e.Name()))
 		}

@@ -38,7 +38,7 @@ func must(t *testing.T, err error) {
 
 // shop runs as the test's user, and names some places.
 func shop(m *machine, places ...string) []*target {
-	u := leftbehind.Unit{Name: "shop", Started: time.Unix(2, 0), Places: places}
+	u := leftbehind.Unit{Name: "shop", Started: time.Unix(2, 0), NamedPaths: places}
 	u.RunsAs = []leftbehind.UID{leftbehind.UID(os.Getuid())}
 	v := Service{Units: []string{"shop"}, Listed: []string{"/srv/listed"}, Except: []string{"/srv/exc*"}}
 	return []*target{{Service: v, writers: []leftbehind.Writer{{Unit: u, Account: m.accounts.of}}}}
@@ -84,10 +84,10 @@ func TestListedDirectoryUnderAnotherPath(t *testing.T) {
 		{name: "opened by the other path", open: []string{"/data/shop/1"}, started: before, want: 1},
 	} {
 		m := host(t, "/data/shop/1")
-		m.storage, m.aliases = c.storage, map[string][]string{"/srv/listed": {"/data/shop"}}
+		m.sharedMounts, m.aliases = c.storage, map[string][]string{"/srv/listed": {"/data/shop"}}
 		targets := shop(m, "/data/shop")
 		w := &targets[0].writers[0]
-		w.Started, w.Earlier, w.Open = c.started, before, c.open
+		w.Started, w.RecentRunsStart, w.OpenFiles = c.started, before, c.open
 		if got := m.search(targets)[0].Traces; len(got) != c.want {
 			t.Errorf("%s: got %+v, want %d traces", c.name, got, c.want)
 		}
@@ -191,12 +191,12 @@ func FuzzAccounts(f *testing.F) {
 }
 
 func FuzzStateIn(f *testing.F) {
-	if got := fmt.Sprint(stateIn("[Service]\n#StateDirectory=no\nStateDirectory = a b/c\n")); got != "[/var/lib/a /var/lib/b/c]" {
+	if got := fmt.Sprint(stateDirsInUnitFile("[Service]\n#StateDirectory=no\nStateDirectory = a b/c\n")); got != "[/var/lib/a /var/lib/b/c]" {
 		f.Errorf("got %s", got)
 	}
 	f.Add("StateDirectory=../x y\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, dir := range stateIn(text) {
+		for _, dir := range stateDirsInUnitFile(text) {
 			if !filepath.IsAbs(dir) {
 				t.Errorf("%q is not absolute", dir)
 			}

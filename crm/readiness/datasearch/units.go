@@ -32,8 +32,8 @@ const (
 )
 
 var (
-	stateParents = []string{"/var/lib", "/var/spool"}
-	placeParents = []string{"/opt", "/srv", "/var", "/var/opt", "/var/local", "/usr/local"}
+	stateParents   = []string{"/var/lib", "/var/spool"}
+	installParents = []string{"/opt", "/srv", "/var", "/var/opt", "/var/local", "/usr/local"}
 )
 
 // targets gathers the facts about the units of each requested service, and about the other units that run here.
@@ -55,25 +55,25 @@ func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 			return nil, err
 		}
 		neighbours := slices.DeleteFunc(slices.Clone(running), func(u leftbehind.Unit) bool {
-			return slices.ContainsFunc(definitions, func(d systemd.Definition) bool { return d.Unit == u.Name })
+			return slices.ContainsFunc(definitions, func(def systemd.Definition) bool { return def.Unit == u.Name })
 		})
-		s := &target{Service: v}
-		for i, d := range definitions {
+		svc := &target{Service: v}
+		for i, def := range definitions {
 			w := leftbehind.Writer{Neighbours: neighbours, Account: m.accounts.of}
-			w.Declared = slices.DeleteFunc(slices.Clone(declared), func(dir string) bool {
-				return slices.Contains(m.stateDirectories(d), dir)
+			w.AllStateDirs = slices.DeleteFunc(slices.Clone(declared), func(dir string) bool {
+				return slices.Contains(m.stateDirectories(def), dir)
 			})
-			w.Unit = m.describeUnit(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
+			w.Unit = m.describeUnit(v, def, footprint.ActivityOf(processes[def.Unit], ownProcesses))
 			w.Name = v.Units[i]
-			w.Serves = slices.DeleteFunc(w.Serves, w.NeighbourUses)
-			w.Earlier = systemd.RunsSince(journal, d.Unit)
-			s.writers = append(s.writers, w)
-			s.report.Config = lists.SortedSet(append(s.report.Config, m.configDirs(m.namesOf(d.Unit, w.Unit))...))
-			for _, dir := range m.stateDirectories(d) {
-				s.declared = append(s.declared, leftbehind.Trace{Unit: w.Name, Node: m.Node, Dir: dir, File: dir})
+			w.ServedUsers = slices.DeleteFunc(w.ServedUsers, w.NeighbourUses)
+			w.RecentRunsStart = systemd.RunsSince(journal, def.Unit)
+			svc.writers = append(svc.writers, w)
+			svc.report.Config = lists.SortedSet(append(svc.report.Config, m.configDirs(m.namesOf(def.Unit, w.Unit))...))
+			for _, dir := range m.stateDirectories(def) {
+				svc.declared = append(svc.declared, leftbehind.Trace{Unit: w.Name, Node: m.Node, Dir: dir, File: dir})
 			}
 		}
-		all = append(all, s)
+		all = append(all, svc)
 	}
 	return all, nil
 }
@@ -81,14 +81,14 @@ func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 // defineUnits reads the definitions of units from systemd. It returns none on a machine without systemd.
 func defineUnits(ctx context.Context, units []string) (all []systemd.Definition, _ error) {
 	for _, unit := range units {
-		d, err := systemd.Config{}.Define(ctx, unit)
+		def, err := systemd.Config{}.Define(ctx, unit)
 		if errors.Is(err, systemd.ErrNoSystemd) {
 			return nil, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, d)
+		all = append(all, def)
 	}
 	return all, nil
 }
@@ -96,41 +96,41 @@ func defineUnits(ctx context.Context, units []string) (all []systemd.Definition,
 // describeNeighbour describes a running unit from its processes alone, which is enough to rule out its files.
 func (m *machine) describeNeighbour(name string, pids []int) leftbehind.Unit {
 	activity := footprint.ActivityOf(pids, neighbourProcesses)
-	paths := append(mentionsOf(activity).Paths, leftbehind.PathsNamedAfter(name, slices.Concat(stateParents, placeParents)...)...)
+	paths := append(mentionsOf(activity).Paths, leftbehind.PathsNamedAfter(name, slices.Concat(stateParents, installParents)...)...)
 	for _, file := range activity.Writing {
 		paths = append(paths, filepath.Dir(file))
 	}
-	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), Open: activity.Writing, Places: m.places(paths)}
+	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), OpenFiles: activity.Writing, NamedPaths: m.dataPaths(paths)}
 }
 
 // describeUnit describes a unit of service v: its accounts, its open files, and the places that its configuration names.
-func (m *machine) describeUnit(v Service, d systemd.Definition, activity footprint.Activity) leftbehind.Unit {
-	u := leftbehind.Unit{RunsAs: usersOf(activity), Open: activity.Writing}
-	if id, known := m.accounts.lookUp(cmp.Or(d.User, "0")); known && u.RunsAs == nil {
+func (m *machine) describeUnit(v Service, def systemd.Definition, activity footprint.Activity) leftbehind.Unit {
+	u := leftbehind.Unit{RunsAs: usersOf(activity), OpenFiles: activity.Writing}
+	if id, known := m.accounts.lookUp(cmp.Or(def.User, "0")); known && u.RunsAs == nil {
 		u.RunsAs = []leftbehind.UID{id}
 	}
-	if !d.Started.IsZero() {
-		u.Started = d.Started.Add(-clockTick)
+	if !def.Started.IsZero() {
+		u.Started = def.Started.Add(-clockTick)
 	}
-	names := m.namesOf(d.Unit, u)
+	names := m.namesOf(def.Unit, u)
 	mentions := mentionsOf(activity)
-	mentions.Add(d.Commands)
-	m.readConfiguration(&mentions, v, slices.Concat(mentions.Paths, d.Settings), names)
-	settled := activity.Users != nil && time.Since(d.Started) > settleTime
+	mentions.Add(def.Commands)
+	m.readConfiguration(&mentions, v, slices.Concat(mentions.Paths, def.Settings), names)
+	settled := activity.Users != nil && time.Since(def.Started) > settleTime
 	if !settled && u.Privileged() { // it may yet start workers under the account that has its name
-		u.RunsAs = lists.SortedSet(append(u.RunsAs, m.accounts.namedAfter(d.Unit)...))
+		u.RunsAs = lists.SortedSet(append(u.RunsAs, m.accounts.namedAfter(def.Unit)...))
 	}
 	var state []string
 	for _, name := range names {
 		state = append(state, leftbehind.PathsNamedAfter(name, stateParents...)...)
-		mentions.Add(leftbehind.PathsNamedAfter(name, placeParents...))
+		mentions.Add(leftbehind.PathsNamedAfter(name, installParents...))
 	}
-	u.State = m.places(state)
-	u.Places = m.places(slices.Concat(mentions.Paths, d.Places))
-	u.HomePlaces = lists.SortedSet(mentions.HomePaths)
+	u.StateDirs = m.dataPaths(state)
+	u.NamedPaths = m.dataPaths(slices.Concat(mentions.Paths, def.Places))
+	u.HomePaths = lists.SortedSet(mentions.HomePaths)
 	if u.Privileged() {
-		u.Serves = m.servedAccounts(v, mentions.Accounts)
-		u.LogsIn = m.hasPAMFile(d.Unit)
+		u.ServedUsers = m.servedAccounts(v, mentions.Accounts)
+		u.HasPAMFile = m.hasPAMFile(def.Unit)
 	}
 	return u
 }
@@ -162,8 +162,8 @@ func mentionsOf(activity footprint.Activity) (mentions leftbehind.Mentions) {
 }
 
 // stateDirectories are those of StateDirectory=, whether or not they exist yet.
-func (m *machine) stateDirectories(d systemd.Definition) (dirs []string) {
-	for _, dir := range d.State {
+func (m *machine) stateDirectories(def systemd.Definition) (dirs []string) {
+	for _, dir := range def.State {
 		if real, isLocal := m.resolve(dir); isLocal {
 			dirs = append(dirs, real)
 		}
@@ -171,8 +171,8 @@ func (m *machine) stateDirectories(d systemd.Definition) (dirs []string) {
 	return dirs
 }
 
-// places resolves paths, and keeps those that exist on a local disk, may hold data, and are not shared by all programs.
-func (m *machine) places(paths []string) (places []string) {
+// dataPaths resolves paths, and keeps those that exist on a local disk, may hold data, and are not shared by all programs.
+func (m *machine) dataPaths(paths []string) (places []string) {
 	for _, name := range lists.SortedSet(paths) {
 		real, isLocal := m.resolve(name)
 		if !isLocal || leftbehind.IsCommon(real) || !leftbehind.MayHoldData(real) {

@@ -31,31 +31,31 @@ var programTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64"}
 // walker is the state of one walk, which always reads next a directory of the lowest rank.
 type walker struct {
 	*machine
-	targets []*target
-	writers []leftbehind.Writer
-	queues  [ranks][]string // directories to read, by rank
-	queued  map[string]bool
-	left    int // entries that may still be read
+	targets     []*target
+	writers     []leftbehind.Writer
+	queues      [ranks][]string // directories to read, by rank
+	queued      map[string]bool
+	entriesLeft int // entries that may still be read
 	// incomplete is true if a directory that may have new data was too large to read in full.
-	sampled bool
+	incomplete bool
 }
 
 // walk judges the files of the local file systems. It returns false if a limit has made it skip some.
 func (m *machine) walk(targets []*target, limit int) (complete bool) {
-	w := walker{machine: m, targets: targets, queued: map[string]bool{}, left: limit}
-	for _, s := range targets {
-		w.writers = append(w.writers, s.writers...)
+	w := walker{machine: m, targets: targets, queued: map[string]bool{}, entriesLeft: limit}
+	for _, svc := range targets {
+		w.writers = append(w.writers, svc.writers...)
 	}
 	if w.writers == nil {
 		return true
 	}
-	for _, name := range w.starts() {
-		w.start(name)
+	for _, name := range w.startPaths() {
+		w.addStartPath(name)
 	}
-	for end := time.Now().Add(walkTimeout); w.left > 0 && time.Now().Before(end); {
+	for end := time.Now().Add(walkTimeout); w.entriesLeft > 0 && time.Now().Before(end); {
 		rank := slices.IndexFunc(w.queues[:], func(queue []string) bool { return len(queue) > 0 })
 		if rank < 0 {
-			return !w.sampled
+			return !w.incomplete
 		}
 		dir := w.queues[rank][0]
 		w.queues[rank] = w.queues[rank][1:]
@@ -64,18 +64,18 @@ func (m *machine) walk(targets []*target, limit int) (complete bool) {
 	return false
 }
 
-// starts returns the paths at which the walk begins: the units' own places, and then the usual ones.
-func (w *walker) starts() (paths []string) {
+// startPaths returns the paths at which the walk begins: the units' own places, and then the usual ones.
+func (w *walker) startPaths() (paths []string) {
 	for _, u := range w.writers {
-		paths = slices.Concat(paths, u.State, u.Places)
+		paths = slices.Concat(paths, u.StateDirs, u.NamedPaths)
 		for _, id := range u.RunsAs {
 			paths = append(paths, cmp.Or(w.accounts.of(id).Home, "/"))
 		}
 	}
-	return slices.Concat(paths, stateParents, placeParents, []string{"/home", "/"})
+	return slices.Concat(paths, stateParents, installParents, []string{"/home", "/"})
 }
 
-func (w *walker) start(name string) {
+func (w *walker) addStartPath(name string) {
 	if !w.isLocal(name) {
 		return
 	}
@@ -101,7 +101,7 @@ func (w *walker) enqueue(dir string, rank int) {
 // read judges the files of a directory and queues its subdirectories. The more subdirectories there are, the higher their rank,
 // so that one huge tree does not delay the rest of the walk.
 func (w *walker) read(dir string, rank int) {
-	if !slices.ContainsFunc(w.targets, func(s *target) bool { return s.isUnreported(dir) }) {
+	if !slices.ContainsFunc(w.targets, func(svc *target) bool { return svc.isUnreported(dir) }) {
 		return
 	}
 	entries := w.list(dir, maxNames)
@@ -109,15 +109,15 @@ func (w *walker) read(dir string, rank int) {
 		return
 	}
 	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] }) // so later searches see other parts
-	below := subdirectories(entries)
-	lower := rank + int(math.Ceil(math.Log2(float64(len(below)+1))))
+	subdirs := subdirectories(entries)
+	childRank := rank + int(math.Ceil(math.Log2(float64(len(subdirs)+1))))
 	parent, _ := w.stat(dir)
 	files := 0
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())
 		switch {
 		case e.IsDir() && w.isLocal(name):
-			w.enqueue(name, w.rankOf(name, parent, lower))
+			w.enqueue(name, w.rankOf(name, parent, childRank))
 		case e.Type().IsRegular():
 			files++
 			if files <= maxFiles {
@@ -125,9 +125,9 @@ func (w *walker) read(dir string, rank int) {
 			}
 		}
 	}
-	w.left -= 1 + len(below) + min(files, maxFiles)
+	w.entriesLeft -= 1 + len(subdirs) + min(files, maxFiles)
 	hasNewFiles := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.AfterStart(parent.Modified) })
-	w.sampled = w.sampled || files > maxFiles && hasNewFiles || len(entries) == maxNames
+	w.incomplete = w.incomplete || files > maxFiles && hasNewFiles || len(entries) == maxNames
 }
 
 // rankOf returns a subdirectory's rank. It is read earlier if, unlike its parent, it is the unit's or is writable by others.
@@ -143,9 +143,9 @@ func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
 
 func (w *walker) judgeFile(name string) {
 	if f, ok := w.localFile(name); ok {
-		for _, s := range w.targets {
-			if !w.isAlias(s, f) {
-				w.judge(s, f)
+		for _, svc := range w.targets {
+			if !w.isAlias(svc, f) {
+				w.judge(svc, f)
 			}
 		}
 	}

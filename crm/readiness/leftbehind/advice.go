@@ -52,8 +52,8 @@ func withPatterns(patterns, paths []string) []string {
 }
 
 // Judge turns the report of a search into the finding for a service that runs on a node.
-func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
-	f := readiness.Finding{Key: v.Key(), Node: node}
+func Judge(service readiness.DataService, node string, r Report) readiness.Finding {
+	f := readiness.Finding{Key: service.Key(), Node: node}
 	switch {
 	case len(r.Twins) > 0: // the service has a separate data directory for each host name
 		var dirs []string
@@ -61,16 +61,16 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 			dirs = append(dirs, twin[:]...)
 		}
 		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
-			"directories. If each machine needs its own, %s.", FixName, exceptRemedy(v, dirs))
+			"directories. If each machine needs its own, %s.", FixName, exceptRemedy(service, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
 	case len(r.Traces) > 0: // the service has certainly written to a local disk
-		f.Remedy, f.Command = addRemedy(v, node, r.Traces)
-		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", exceptRemedy(v, Paths(r.Traces)))
+		f.Remedy, f.Command = addRemedy(service, node, r.Traces)
+		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", exceptRemedy(service, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
 	case len(r.Guesses) > 0:
-		remedy, _ := addRemedy(v, node, r.Guesses)
+		remedy, _ := addRemedy(service, node, r.Guesses)
 		return f.With(readiness.Noted, fmt.Sprintf("%s. If so: %s If not, you can %s.",
-			Guessed(v.Name, r.Guesses), remedy, exceptRemedy(v, Paths(r.Guesses))))
+			Guessed(service.Name, r.Guesses), remedy, exceptRemedy(service, Paths(r.Guesses))))
 	case r.Partial:
 		return f.With(readiness.NotChecked, "the machine has too many files, so only the likeliest directories "+
 			"were searched for data that would not move")
@@ -86,17 +86,17 @@ func Guessed(service string, guesses []Trace) string {
 
 // addRemedy describes how to make the data fail over. The command must run on the node that has the data, with the service active
 // there, because the template copies from the active node.
-func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
+func addRemedy(service readiness.DataService, node string, traces []Trace) (remedy, command string) {
 	source := traces[0].Node
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
-	dirs := DirsAnswer(v.Listed, traces)
-	if dirs == "" || v.Site == (catalog.Site{}) {
+	dirs := DirsAnswer(service.Listed, traces)
+	if dirs == "" || service.Site == (catalog.Site{}) {
 		return "Move that data into a directory that fails over, and configure the service to use it there.", ""
 	}
-	command = v.Site.Command("--update") + " " + dirs
+	command = service.Site.Command("--update") + " " + dirs
 	remedy = fmt.Sprintf("Run %q on %s.", command, source)
 	if source != node {
-		remedy = fmt.Sprintf("Move %s to %s, and run %q there.", v.Name, source, command)
+		remedy = fmt.Sprintf("Move %s to %s, and run %q there.", service.Name, source, command)
 	}
 	if len(Listable(traces)) < len(traces) {
 		remedy += " The rest cannot be listed, so move it into one of those directories."
@@ -104,10 +104,10 @@ func addRemedy(v readiness.DataService, node string, traces []Trace) (remedy, co
 	return remedy, command
 }
 
-func exceptRemedy(v readiness.DataService, paths []string) string {
-	if v.Site != (catalog.Site{}) {
-		return fmt.Sprintf("run %q", v.Site.Command("--update")+" "+ExceptAnswer(v.Except, paths))
+func exceptRemedy(service readiness.DataService, paths []string) string {
+	if service.Site != (catalog.Site{}) {
+		return fmt.Sprintf("run %q", service.Site.Command("--update")+" "+ExceptAnswer(service.Except, paths))
 	}
 	words := "except " + strings.Join(withPatterns(nil, paths), " ")
-	return fmt.Sprintf("add %q to the meta attribute %s of %s", words, readiness.SameFiles, v.Name)
+	return fmt.Sprintf("add %q to the meta attribute %s of %s", words, readiness.SameFiles, service.Name)
 }

@@ -51,17 +51,17 @@ type Unit struct {
 	// Started is zero if it has not run since the boot.
 	Started time.Time
 	// RecentRunsStart is when the oldest of its last few runs began; zero if the journal does not say.
-	Earlier time.Time
+	RecentRunsStart time.Time
 	// RunsAs are the accounts of its processes. ServedUsers are accounts that it may switch to, as a mail server does.
-	RunsAs, Serves []UID
+	RunsAs, ServedUsers []UID
 	// OpenFiles are the files that it has open for writing.
-	Open []string
+	OpenFiles []string
 	// StateDirs are the directories in /var/lib and /var/spool that are named after the unit or its account.
-	State []string
+	StateDirs []string
 	// NamedPaths are the paths in its configuration and command line. HomePaths are those relative to a user's home (~/mail).
-	Places, HomePlaces []string
+	NamedPaths, HomePaths []string
 	// HasPAMFile is true if the unit has a PAM configuration, which suggests that the machine's users log in to it.
-	LogsIn bool
+	HasPAMFile bool
 }
 
 // Writer is a unit together with the facts about its machine. Call [Writer.Wrote] for each file, then [Writer.DirOf].
@@ -70,8 +70,8 @@ type Writer struct {
 	// Neighbours are the running units of other services.
 	Neighbours []Unit
 	// AllStateDirs are the StateDirectory= paths of all other unit files, including those of units that do not run.
-	Declared []string
-	Account  func(UID) Account
+	AllStateDirs []string
+	Account      func(UID) Account
 }
 
 // Evidence describes why a file counts as a unit's data.
@@ -85,7 +85,7 @@ const (
 
 // Wrote returns the evidence that a file is data of the unit.
 func (w Writer) Wrote(f File) Evidence {
-	if slices.Contains(w.Open, f.Path) {
+	if slices.Contains(w.OpenFiles, f.Path) {
 		return strongIf(MayBeData(f.Path))
 	}
 	e := w.evidence(f)
@@ -104,23 +104,23 @@ func strongIf(holds bool) Evidence {
 
 // evidence judges a file that the unit does not have open, by its location, its owner and its modification time.
 func (w Writer) evidence(f File) Evidence {
-	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
+	ofEarlierRun := !w.RecentRunsStart.IsZero() && f.Modified.After(w.RecentRunsStart) && !isCode(f)
 	recent := w.AfterStart(f.Modified) || ofEarlierRun
-	inHome, isInHome := w.inHome(f)
+	relativeToHome, isInHome := w.inHome(f)
 	switch {
-	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...): // such as ~/mail/inbox
+	case isInHome && w.mayActAs(f.Owner) && readiness.Within(relativeToHome, w.HomePaths...): // such as ~/mail/inbox
 		return strongIf(recent || f.Size > 0)
-	case isInHome && isDotfile(inHome): // such as ~/.bash_history
+	case isInHome && isDotfile(relativeToHome): // such as ~/.bash_history
 		return None
-	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...): // /var/lib/UNIT/…
+	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.StateDirs...): // /var/lib/UNIT/…
 		return strongIf(recent || f.Size > 0)
 	case !recent, f.Owner == Root && isInstalled(f): // older than the unit's runs, or installed by root
 		return None
-	case w.innermostPlace(f.Path) != "": // recently changed, in a directory that the configuration names
+	case w.deepestNamedDir(f.Path) != "": // recently changed, in a directory that the configuration names
 		return strongIf(w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0)
-	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person: // such as an upload to an FTP server
-		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, "."))
-	case w.ownerFits(f):
+	case isInHome && w.servesWholeHomes() && w.Account(f.Owner).Role == Person: // such as an upload to an FTP server
+		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(relativeToHome, "."))
+	case w.ownerSuggestsUnit(f):
 		return OnlyOwner
 	}
 	return None
@@ -133,14 +133,14 @@ func (u Unit) AfterStart(t time.Time) bool { return !u.Started.IsZero() && t.Aft
 
 // Uses reports whether the unit runs as an account other than root, or serves it.
 func (u Unit) Uses(id UID) bool {
-	return id != Root && (slices.Contains(u.RunsAs, id) || slices.Contains(u.Serves, id))
+	return id != Root && (slices.Contains(u.RunsAs, id) || slices.Contains(u.ServedUsers, id))
 }
 
 // Privileged reports whether the unit has a process of root.
 func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
 
-// offersHomes is true for a server that logs users in, and does not confine itself to a part of their homes.
-func (u Unit) offersHomes() bool { return u.LogsIn && u.Privileged() && len(u.HomePlaces) == 0 }
+// servesWholeHomes is true for a server that logs users in, and does not confine itself to a part of their homes.
+func (u Unit) servesWholeHomes() bool { return u.HasPAMFile && u.Privileged() && len(u.HomePaths) == 0 }
 
 func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
 
@@ -159,8 +159,8 @@ func (u Unit) owns(f File) bool {
 	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
 }
 
-// ownerFits reports whether the owner alone suggests that the unit wrote a recent file outside the paths that it names.
-func (w Writer) ownerFits(f File) bool {
+// ownerSuggestsUnit reports whether the owner alone suggests that the unit wrote a recent file outside the paths that it names.
+func (w Writer) ownerSuggestsUnit(f File) bool {
 	if !w.Uses(f.Owner) {
 		return false
 	}
@@ -186,19 +186,19 @@ func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(rel
 
 // belongsToNeighbour reports whether another unit has the file open, or names a deeper directory around it than this unit does.
 func (w Writer) belongsToNeighbour(f File) bool {
-	ours := w.innermostPlace(f.Path)
-	if declared := (Unit{State: w.Declared}).innermostPlace(f.Path); len(declared) > len(ours) {
+	ours := w.deepestNamedDir(f.Path)
+	if declared := (Unit{StateDirs: w.AllStateDirs}).deepestNamedDir(f.Path); len(declared) > len(ours) {
 		return true
 	}
 	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
-		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.innermostPlace(f.Path)) > len(ours)
-		return isCloser || slices.Contains(n.Open, f.Path)
+		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.deepestNamedDir(f.Path)) > len(ours)
+		return isCloser || slices.Contains(n.OpenFiles, f.Path)
 	})
 }
 
-// innermostPlace returns the deepest of the unit's directories that contains a path; "" if none does.
-func (u Unit) innermostPlace(name string) (place string) {
-	for _, p := range slices.Concat(u.State, u.Places) {
+// deepestNamedDir returns the deepest of the unit's directories that contains a path; "" if none does.
+func (u Unit) deepestNamedDir(name string) (place string) {
+	for _, p := range slices.Concat(u.StateDirs, u.NamedPaths) {
 		if len(p) > len(place) && readiness.Within(name, p) {
 			place = p
 		}
@@ -211,7 +211,7 @@ type Dir struct {
 	Owner UID
 	Mode  fs.FileMode
 	// Unmovable is true if it cannot be moved to shared storage as a whole, as it contains a mount point or a listed path.
-	Divided bool
+	Unmovable bool
 }
 
 // DirOf returns the outermost directory around a file that still belongs to the unit, so that the user has to list only
@@ -224,24 +224,24 @@ func (w Writer) DirOf(f File, stat func(string) Dir) string {
 	for {
 		parent := path.Dir(dir)
 		isPublic := stat(dir).Mode&othersWrite != 0 // a world-writable drop directory is unrelated to its parent
-		if isPublic || IsCommon(parent) || !w.extendsTo(parent, stat(parent), f.Owner) {
+		if isPublic || IsCommon(parent) || !w.canWidenTo(parent, stat(parent), f.Owner) {
 			return dir
 		}
 		dir = parent
 	}
 }
 
-// extendsTo reports whether the unit's data directory may be widened to the directory name.
-func (w Writer) extendsTo(name string, dir Dir, owner UID) bool {
+// canWidenTo reports whether the unit's data directory may be widened to the directory name.
+func (w Writer) canWidenTo(name string, dir Dir, owner UID) bool {
 	account := w.Account(owner)
 	isShared := slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
-		return slices.Contains(n.RunsAs, owner) && Contains(name, n.Places)
+		return slices.Contains(n.RunsAs, owner) && Contains(name, n.NamedPaths)
 	})
-	isNamed := w.innermostPlace(name) != ""
+	isNamed := w.deepestNamedDir(name) != ""
 	switch {
-	case dir.Divided, isShared, account.Role != Daemon && name == account.Home && !isNamed:
+	case dir.Unmovable, isShared, account.Role != Daemon && name == account.Home && !isNamed:
 		return false
-	case readiness.Within(name, w.State...), owner != Root && dir.Owner == owner:
+	case readiness.Within(name, w.StateDirs...), owner != Root && dir.Owner == owner:
 		return true
 	}
 	return isNamed && (owner == Root || account.Role == Person)

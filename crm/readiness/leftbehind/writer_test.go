@@ -15,22 +15,22 @@ var (
 	start       = time.Unix(1e9, 0)
 	old, recent = start.Add(-time.Hour), start.Add(time.Hour)
 
-	dns  = Unit{RunsAs: []UID{bind}, State: []string{"/var/lib/bind"}}
-	php  = Unit{RunsAs: []UID{Root, www}, State: []string{"/var/lib/php"}, Places: []string{"/var/www"}}
-	imap = Unit{RunsAs: []UID{Root, admin}, Serves: []UID{alice}, HomePlaces: []string{"mail"}, Places: []string{"/var/vmail"}, LogsIn: true}
-	shop = Unit{RunsAs: []UID{Root}, Places: []string{"/opt/shop", "/etc/shop"}, Open: []string{"/data/db", "/data/db.log"}}
-	ftp  = Unit{RunsAs: []UID{Root}, LogsIn: true}
-	own  = Unit{RunsAs: []UID{admin}, Places: []string{"/home/admin/app"}}
+	dns  = Unit{RunsAs: []UID{bind}, StateDirs: []string{"/var/lib/bind"}}
+	php  = Unit{RunsAs: []UID{Root, www}, StateDirs: []string{"/var/lib/php"}, NamedPaths: []string{"/var/www"}}
+	imap = Unit{RunsAs: []UID{Root, admin}, ServedUsers: []UID{alice}, HomePaths: []string{"mail"}, NamedPaths: []string{"/var/vmail"}, HasPAMFile: true}
+	shop = Unit{RunsAs: []UID{Root}, NamedPaths: []string{"/opt/shop", "/etc/shop"}, OpenFiles: []string{"/data/db", "/data/db.log"}}
+	ftp  = Unit{RunsAs: []UID{Root}, HasPAMFile: true}
+	own  = Unit{RunsAs: []UID{admin}, NamedPaths: []string{"/home/admin/app"}}
 )
 
 func writer(u Unit) Writer {
-	u.Started, u.Earlier = start, start.Add(-time.Minute)
+	u.Started, u.RecentRunsStart = start, start.Add(-time.Minute)
 	accounts := map[UID]Account{
 		alice: {"/home/alice", Person}, bob: {"/home/bob", Person}, admin: {"/home/admin", Administrator},
 	}
-	wiki := Unit{RunsAs: []UID{www}, Places: []string{"/srv/web/wiki"}, Open: []string{"/opt/shop/feed"}}
+	wiki := Unit{RunsAs: []UID{www}, NamedPaths: []string{"/srv/web/wiki"}, OpenFiles: []string{"/opt/shop/feed"}}
 	return Writer{
-		Unit: u, Neighbours: []Unit{wiki}, Declared: []string{"/var/lib/bind", "/var/lib/report"},
+		Unit: u, Neighbours: []Unit{wiki}, AllStateDirs: []string{"/var/lib/bind", "/var/lib/report"},
 		Account: func(id UID) Account { return accounts[id] },
 	}
 }
@@ -95,7 +95,7 @@ func TestWrote(t *testing.T) {
 func TestDirOf(t *testing.T) {
 	dirs := map[string]Dir{
 		"/var/lib/php/sessions": {Mode: fs.ModeSticky | 0o733}, "/home/bob": {Owner: bob}, "/home/bob/mail": {Owner: bob},
-		"/srv/web": {Owner: www}, "/srv/web/shop": {Owner: www}, "/disk": {Owner: bind, Divided: true},
+		"/srv/web": {Owner: www}, "/srv/web/shop": {Owner: www}, "/disk": {Owner: bind, Unmovable: true},
 	}
 	for _, c := range []struct {
 		unit       Unit

@@ -32,7 +32,7 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 	s := scanner{tree: newTree("", nil, scope.Except), found: Listing{}, contents: map[string][]byte{}}
 	var paths []string // for each of texts, its path before following links
 	seen := map[string]bool{}
-	for queue := expand(scope.Patterns); len(queue) > 0 && ctx.Err() == nil && !s.isFull(); queue = queue[1:] {
+	for queue := expand(scope.Patterns); len(queue) > 0 && ctx.Err() == nil && !s.isOverLimit(); queue = queue[1:] {
 		path, inBackup := queue[0].path, queue[0].inBackup
 		parent, outside := ResolveOutside(filepath.Dir(path), scope.MountPoints)
 		outside = outside && !readiness.Within(filepath.Join(parent, filepath.Base(path)), scope.MountPoints...)

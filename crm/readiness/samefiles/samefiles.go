@@ -42,7 +42,7 @@ type Entry struct {
 	Unused bool `json:",omitempty"`
 }
 
-func (e Entry) matters() bool { return e.Kind != Absent && !e.Unused }
+func (e Entry) isInUse() bool { return e.Kind != Absent && !e.Unused }
 
 // Listing has the entries of a node by their paths.
 type Listing map[string]Entry
@@ -59,7 +59,7 @@ type Difference struct {
 func differences(from, to Listing) (all []Difference) {
 	for _, path := range lists.SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(from)), maps.Keys(to))) {
 		d := Difference{Path: path, From: from[path], To: to[path]}
-		if d.From.State != d.To.State && (d.From.matters() || d.To.matters()) {
+		if d.From.State != d.To.State && (d.From.isInUse() || d.To.isInUse()) {
 			d.From.Unused, d.To.Unused = false, false // omit the JSON key, which release 1.1.0 would refuse
 			all = append(all, d)
 		}

@@ -30,11 +30,11 @@ const (
 	maxEntries    = 20_000
 )
 
-// backups match the names that editors and package managers leave behind.
-var backups = []string{"*~", ".*.sw[a-p]", "#*#", ".#*", "*.bak", "*.save", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.rpmorig"}
+// backupPatterns match the names that editors and package managers leave behind.
+var backupPatterns = []string{"*~", ".*.sw[a-p]", "#*#", ".#*", "*.bak", "*.save", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.rpmorig"}
 
 func isBackup(path string) bool {
-	return slices.ContainsFunc(backups, func(pattern string) bool {
+	return slices.ContainsFunc(backupPatterns, func(pattern string) bool {
 		match, _ := filepath.Match(pattern, filepath.Base(path))
 		return match
 	})
@@ -147,7 +147,7 @@ type scanner struct {
 
 func (s *scanner) count(f file) { s.entries, s.bytes = s.entries+1, s.bytes+len(f.Contents) }
 
-func (s *scanner) isFull() bool { return s.entries > maxEntries || s.bytes > maxTotalBytes }
+func (s *scanner) isOverLimit() bool { return s.entries > maxEntries || s.bytes > maxTotalBytes }
 
 func (s *scanner) walk(ctx context.Context, path string) error {
 	if ctx.Err() != nil || s.found[path].Kind != Absent || s.excludes(path) || readiness.Covers(s.excepted, path) {
@@ -161,7 +161,7 @@ func (s *scanner) walk(ctx context.Context, path string) error {
 	s.contents[path] = f.Contents
 	s.count(f)
 	switch {
-	case s.isFull():
+	case s.isOverLimit():
 		return fmt.Errorf("the limit of %d files or %d MiB was reached at %s; list only configuration files", maxEntries, maxTotalBytes>>20, path)
 	case !utf8.ValidString(path) || !utf8.ValidString(f.Target): // JSON would change it
 		return fmt.Errorf("the name or target of %q is not UTF-8; rename it", path)

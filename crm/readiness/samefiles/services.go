@@ -51,11 +51,11 @@ func (in *installation) paths() []string { return slices.Sorted(maps.Keys(in.wan
 
 // undo restores the old versions after a change has broken something, and returns the error for the user.
 func (in *installation) undo(ctx context.Context, trial Trial, broken error, kept string) error {
-	back := installation{tree: in.tree, wanted: maps.Clone(in.old)}
+	reverse := installation{tree: in.tree, wanted: maps.Clone(in.old)}
 	for path := range in.wanted {
-		back.wanted[path] = in.old[path] // the zero file, for a path that the copy has created, removes it
+		reverse.wanted[path] = in.old[path] // the zero file, for a path that the copy has created, removes it
 	}
-	if err := back.apply(); err != nil {
+	if err := reverse.apply(); err != nil {
 		return fmt.Errorf("%v, and the copy cannot be undone: %v; the old versions are in %s", broken, err, kept)
 	}
 	if err := trial.Revert(ctx); err != nil {

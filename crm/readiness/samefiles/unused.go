@@ -17,14 +17,14 @@ func (l Listing) looksLikeCopy(path string) bool {
 		return true
 	}
 	for i := len(filepath.Dir(path)) + 2; i < len(path); i++ { // try each split of the base name into original and suffix
-		if strings.ContainsRune("._-", rune(path[i])) && l[path[:i]].Kind != Absent && marksCopy(path[i+1:]) {
+		if strings.ContainsRune("._-", rune(path[i])) && l[path[:i]].Kind != Absent && isCopySuffix(path[i+1:]) {
 			return true
 		}
 	}
 	return false
 }
 
-func marksCopy(suffix string) bool {
+func isCopySuffix(suffix string) bool {
 	word := strings.ToLower(strings.Trim(suffix, "0123456789._-:"))
 	isDate := word == "" && len(suffix) >= len("260131")
 	return isDate || slices.Contains(copyWords, word)

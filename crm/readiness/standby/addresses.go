@@ -37,11 +37,11 @@ type localAddress struct {
 	readiness.Address
 	arrived time.Time        // when this node began to check it
 	ports   []readiness.Port // the client ports of the last inspection, with their history
-	// polled are the ports that get a handshake between the full inspections.
-	polled []readiness.Port
+	// polledPorts are the ports that get a handshake between the full inspections.
+	polledPorts []readiness.Port
 	// protocols caches for a day whether each port speaks HTTP or TLS, so that other servers are not sent those again.
-	protocols map[uint16]client.Question
-	learned   time.Time // when protocols was last emptied
+	protocols      map[uint16]client.Question
+	protocolsReset time.Time // when protocols was last emptied
 	// firstAnswers has the MAC addresses of other machines that answered the first query for the address; nil before that.
 	firstAnswers []string
 }
@@ -63,7 +63,7 @@ func (c *Checker) addressRound(ctx context.Context, why trigger) {
 				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s) // if so, check that standby again
 				c.results.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
 			}
-			h.Address, h.polled = a, nil
+			h.Address, h.polledPorts = a, nil
 		}
 		current[a.Resource] = h
 		all = append(all, h)
@@ -110,17 +110,17 @@ func (h *localAddress) checks() []checkID {
 // round runs all checks if one is due. Otherwise a recheck sends only TCP handshakes, and runs all checks if one of them fails.
 func (h *localAddress) round(ctx context.Context, why trigger) {
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(why) })
-	mayStillOpenPorts := h.polled == nil && time.Since(h.arrived) < confirmAfter
+	mayStillOpenPorts := h.polledPorts == nil && time.Since(h.arrived) < confirmAfter
 	if isDue || why == recheck && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
 		h.inspect(ctx, why)
 	}
 }
 
 func (h *localAddress) stillAnswers(ctx context.Context) bool {
-	if h.polled == nil {
+	if h.polledPorts == nil {
 		return true
 	}
-	got, err := h.probeFrom(ctx, cmp.Or(h.Prober, h.Node), h.polled)
+	got, err := h.probeFrom(ctx, cmp.Or(h.Prober, h.Node), h.polledPorts)
 	if err != nil || got.OnNIC || slices.ContainsFunc(got.Replies, readiness.Reply.Failed) {
 		return false
 	}
@@ -149,12 +149,12 @@ func (h *localAddress) inspect(ctx context.Context, why trigger) {
 		return
 	}
 	certificates := h.fetchPages(ctx, seen)
-	h.ports, h.polled = nil, nil
+	h.ports, h.polledPorts = nil, nil
 	for _, one := range seen {
 		h.ports = append(h.ports, one.Port)
 		mayBeStarting = mayBeStarting && one.PageFault == ""
 		if !one.UDP && !one.Remote.Failed() && h.Serves(one) {
-			h.polled = append(h.polled, one.Port)
+			h.polledPorts = append(h.polledPorts, one.Port)
 		}
 	}
 	record(h.Judge(seen, h.openStandby())) // record now, as a standby may be slow; the remedy is updated below
@@ -313,8 +313,8 @@ func (h *localAddress) hasClients(ctx context.Context, p readiness.Port) bool {
 
 // fetchPages fetches the front pages and the certificates, and notes in seen which pages work.
 func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observation) (certificates []readiness.Validity) {
-	if time.Since(h.learned) > 24*time.Hour {
-		h.protocols, h.learned = map[uint16]client.Question{}, time.Now()
+	if time.Since(h.protocolsReset) > 24*time.Hour {
+		h.protocols, h.protocolsReset = map[uint16]client.Question{}, time.Now()
 	}
 	answers := make([]*client.Answer, len(seen))
 	var running sync.WaitGroup
@@ -326,7 +326,7 @@ func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observat
 		if answer == nil {
 			continue
 		}
-		o, a, q := &seen[i], *answer, h.question(seen[i].Port)
+		o, a, q := &seen[i], *answer, h.questionFor(seen[i].Port)
 		if _, known := h.protocols[o.Number]; !known && !isWebPort(o.Port) { // remember which protocols the port speaks
 			q.HTTP, q.TLS = a.Status != 0, a.Certificate != nil
 			h.protocols[o.Number] = q
@@ -345,7 +345,7 @@ func (h *localAddress) fetchPages(ctx context.Context, seen []readiness.Observat
 
 // fetchPage requests the front page or the certificate of a port. It returns nil if there is nothing to fetch, or no connection.
 func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *client.Answer {
-	q := h.question(o.Port)
+	q := h.questionFor(o.Port)
 	isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
 	if !isOpen || !q.HTTP && !q.TLS {
 		return nil
@@ -361,9 +361,9 @@ func (h *localAddress) fetchPage(ctx context.Context, o readiness.Observation) *
 	return &answers[0]
 }
 
-// question decides whether to try HTTP and TLS on a port. It requests no page if a monitor or a director is in charge of checking
+// questionFor decides whether to try HTTP and TLS on a port. It requests no page if a monitor or a director is in charge of checking
 // pages. MySQL and PostgreSQL get no request: their protocols begin without TLS, so they would log an error.
-func (h *localAddress) question(p readiness.Port) client.Question {
+func (h *localAddress) questionFor(p readiness.Port) client.Question {
 	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {
 		return q
@@ -392,27 +392,27 @@ func pageFault(a client.Answer) string {
 // inspectStandby probes a standby at its own address, on the ports that clients use here.
 func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Ports, "").Key, Node: h.Node, Peer: s.Node}
-	q := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}
+	req := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}
 	for _, p := range h.ports {
 		if p.Certainty == readiness.Declared || p.Certainty == readiness.Likely && (p.Answered || p.Visited) {
-			q.Ports, q.Questions = append(q.Ports, p), append(q.Questions, h.question(p))
+			req.Ports, req.Questions = append(req.Ports, p), append(req.Questions, h.questionFor(p))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	there, err := standbyRoute.Local(h.cfg.Node, h.describeStandby).Ask(ctx, h.cfg.Peers, s.Node, q)
+	there, err := standbyRoute.Local(h.cfg.Node, h.describeStandby).Ask(ctx, h.cfg.Peers, s.Node, req)
 	switch {
 	case isOlderRelease(err):
 		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which runs an earlier release")
 	case err != nil:
 		return f.With(readiness.Unanswered, err.Error())
-	case !there.Own.IsValid() && q.Ports != nil:
+	case !there.Own.IsValid() && req.Ports != nil:
 		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which has no address of its own in that network")
 	}
 	var running sync.WaitGroup
 	for i := range there.Ports {
 		if o := &there.Ports[i]; !o.UDP || o.CoversOwn {
-			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, target{s.Node, there.Own, there.Limited}, o.Port) })
+			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, probeTarget{s.Node, there.Own, there.Limited}, o.Port) })
 		}
 	}
 	running.Wait()

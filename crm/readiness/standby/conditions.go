@@ -84,19 +84,19 @@ func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []pr
 // lastReport fetches a node's last findings. If the node does not answer, the report has an Error and the cached findings.
 func (c *Checker) lastReport(ctx context.Context, node string) Report {
 	c.mu.Lock()
-	known, within := c.collected[node], refreshTimeout
+	cached, timeout := c.collected[node], refreshTimeout
 	c.mu.Unlock()
-	if known == nil {
-		known, within = []readiness.Finding{unfinished(node, "it does not answer")}, collectTimeout
+	if cached == nil {
+		cached, timeout = []readiness.Finding{uncheckedNode(node, "it does not answer")}, collectTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r, err := reportRoute.Local(c.cfg.Node, c.report).Ask(ctx, c.cfg.Peers, node, struct{}{})
 	if isOlderRelease(err) {
-		known = []readiness.Finding{readiness.Finding{Node: node}.With(readiness.NotChecked, "it runs an earlier release")}
+		cached = []readiness.Finding{readiness.Finding{Node: node}.With(readiness.NotChecked, "it runs an earlier release")}
 	}
 	if err != nil {
-		return Report{Node: node, Findings: known, Error: err.Error()}
+		return Report{Node: node, Findings: cached, Error: err.Error()}
 	}
 	c.collect(r)
 	return r
@@ -121,7 +121,7 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 		r.Findings = append(r.Findings, e.finding)
 	}
 	if !c.assigned[standbyChecks].Load() {
-		r.Findings = append(r.Findings, unfinished(c.cfg.Node, "its checks have not begun yet"))
+		r.Findings = append(r.Findings, uncheckedNode(c.cfg.Node, "its checks have not begun yet"))
 	}
 	return r, nil
 }

@@ -26,58 +26,58 @@ type dataSearch struct {
 }
 
 func (in *inspector) dataTasks() (tasks []readiness.Task) {
-	for _, v := range in.cluster.DataServices(in.Node) {
-		tasks = append(tasks, readiness.Task{Key: v.Key()})
+	for _, service := range in.cluster.DataServices(in.Node) {
+		tasks = append(tasks, readiness.Task{Key: service.Key()})
 	}
 	return tasks
 }
 
 // checkData returns a service's finding from the last search. It searches again after a change, or to confirm a fault.
-func (in *inspector) checkData(ctx context.Context, d readiness.Task) readiness.Finding {
+func (in *inspector) checkData(ctx context.Context, task readiness.Task) readiness.Finding {
 	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
-	last := in.searched
+	last := in.lastDataSearch
 	unchanged := reflect.DeepEqual(services, last.services) && slices.Equal(except, last.except)
 	if !unchanged || time.Since(last.ended) >= confirmAfter {
 		findings := in.checker.searchData(ctx, in.cluster, services)
 		*last = dataSearch{services, except, time.Now(), findings}
 	}
-	if i := slices.IndexFunc(last.findings, func(f readiness.Finding) bool { return f.Key == d.Key }); i >= 0 {
+	if i := slices.IndexFunc(last.findings, func(f readiness.Finding) bool { return f.Key == task.Key }); i >= 0 {
 		return last.findings[i]
 	}
-	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
+	return readiness.Finding{Key: task.Key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
 }
 
 // searchData searches this machine, stores the results, and returns a finding for each service.
-func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, services []readiness.DataService) []readiness.Finding {
+func (c *Checker) searchData(ctx context.Context, cluster *readiness.Cluster, services []readiness.DataService) []readiness.Finding {
 	if len(services) == 0 {
 		return nil
 	}
 	var wanted []datasearch.Service
-	for _, v := range services {
-		wanted = append(wanted, datasearch.Service{Units: v.Units, Listed: v.Listed})
+	for _, service := range services {
+		wanted = append(wanted, datasearch.Service{Units: service.Units, Listed: service.Listed})
 	}
-	reports, err := c.cfg.Data.Search(ctx, wanted, c.peerRecords(ctx, in))
+	reports, err := c.cfg.Data.Search(ctx, wanted, c.peerRecords(ctx, cluster))
 	findings := make([]readiness.Finding, len(services))
-	for i, v := range services {
+	for i, service := range services {
 		if err != nil {
-			findings[i] = readiness.Finding{Key: v.Key(), Node: c.cfg.Node}.With(readiness.Unanswered, err.Error())
+			findings[i] = readiness.Finding{Key: service.Key(), Node: c.cfg.Node}.With(readiness.Unanswered, err.Error())
 			continue
 		}
-		findings[i] = leftbehind.Judge(v, c.cfg.Node, reports[i])
+		findings[i] = leftbehind.Judge(service, c.cfg.Node, reports[i])
 		if err := c.cfg.Data.Store(wanted[i], reports[i]); err != nil {
-			c.cfg.Log.Warn("cannot record which data would not move", "rsc", v.Name, "err", err)
+			c.cfg.Log.Warn("cannot record which data would not move", "rsc", service.Name, "err", err)
 		}
 	}
 	return findings
 }
 
 // peerRecords fetches the other nodes' stored findings. The record of a node that cannot be asked has only the node's name.
-func (c *Checker) peerRecords(ctx context.Context, in *readiness.Cluster) []datasearch.Record {
+func (c *Checker) peerRecords(ctx context.Context, cluster *readiness.Cluster) []datasearch.Record {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	peers := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return node == c.cfg.Node })
 	return api.FromAll(peers, func(node string) datasearch.Record {
-		if in.Online(node) {
+		if cluster.Online(node) {
 			if m, err := dataRecordRoute.Local(c.cfg.Node, c.dataRecord).Ask(ctx, c.cfg.Peers, node, struct{}{}); err == nil {
 				return m
 			}
@@ -111,11 +111,11 @@ func (c *Checker) SameData(ctx context.Context, node string, resources []string)
 // searchDataNow searches for left-behind data of the services that contain one of the given resources.
 func (c *Checker) searchDataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)
-	in := readiness.Read(c.cfg.CIB().Root(), time.Now())
-	moved := slices.DeleteFunc(in.DataServices(c.cfg.Node), func(v readiness.DataService) bool {
-		return !v.HasAny(resources)
+	cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
+	moved := slices.DeleteFunc(cluster.DataServices(c.cfg.Node), func(service readiness.DataService) bool {
+		return !service.HasAny(resources)
 	})
-	return c.searchData(ctx, in, moved), nil
+	return c.searchData(ctx, cluster, moved), nil
 }
 
 // dataBlockers searches for data that a planned move would leave behind. It is also the last chance to record that data.

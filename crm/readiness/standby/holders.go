@@ -20,24 +20,24 @@ type holders struct {
 	killed    []string // would be killed by the agent's stop
 }
 
-func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, err error) {
-	if !in.Native(d.Op.Agent) { // we do not know how a third-party agent handles a busy file system
+func (in *inspector) holders(ctx context.Context, task readiness.Task) (h holders, err error) {
+	if !in.Native(task.Op.Agent) { // we do not know how a third-party agent handles a busy file system
 		return h, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, task.Op.Timeout)
 	defer cancel()
-	all, err := filesystem.Holders(ctx, d.Op.Params, in.cluster.OwnMounts(in.Node))
+	all, err := filesystem.Holders(ctx, task.Op.Params, in.cluster.OwnMounts(in.Node))
 	running := in.cluster.ActiveResources(in.Node)
 	isResource := func(pid int) bool {
 		origin := footprint.OriginOf(pid)
-		return slices.ContainsFunc(running, func(t readiness.ActiveResource) bool { return origin.Is(t.Resource, t.Agent) })
+		return slices.ContainsFunc(running, func(res readiness.ActiveResource) bool { return origin.Is(res.Resource, res.Agent) })
 	}
 	for _, one := range all {
 		switch {
 		case slices.ContainsFunc(one.PIDs, isResource): // the cluster stops this process before the unmount
 		case !one.Blocks:
 			h.killed = append(h.killed, one.Text)
-		case in.cluster.MayRelease(d, one.Container, in.native):
+		case in.cluster.MayRelease(task, one.Container, in.native):
 			h.uncertain = append(h.uncertain, one.Text)
 		default:
 			h.blocking = append(h.blocking, one.Text)
@@ -46,9 +46,9 @@ func (in *inspector) holders(ctx context.Context, d readiness.Task) (h holders, 
 	return h, err
 }
 
-func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readiness.Finding {
-	f := readiness.Finding{Key: d.Key, Node: in.Node}
-	switch h, err := in.holders(ctx, d); {
+func (in *inspector) checkHolders(ctx context.Context, task readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node}
+	switch h, err := in.holders(ctx, task); {
 	case err != nil:
 		return f.With(readiness.Unanswered, err.Error())
 	case h.blocking != nil:
@@ -59,14 +59,14 @@ func (in *inspector) checkHolders(ctx context.Context, d readiness.Task) readine
 	return f.With(readiness.Passed, "")
 }
 
-func (in *inspector) unmountBlockers(ctx context.Context, d readiness.Task) (all []readiness.Blocker) {
+func (in *inspector) unmountBlockers(ctx context.Context, task readiness.Task) (all []readiness.Blocker) {
 	add := func(w readiness.Weight, format string, clauses ...string) {
 		if clauses != nil {
-			text := fmt.Sprintf(format, in.Node, d.Op.Params["directory"], joinFirst(clauses, "; "))
+			text := fmt.Sprintf(format, in.Node, task.Op.Params["directory"], joinFirst(clauses, "; "))
 			all = append(all, readiness.Blocker{Weight: w, Text: text})
 		}
 	}
-	h, err := in.holders(ctx, d)
+	h, err := in.holders(ctx, task)
 	if err != nil {
 		add(readiness.Unknown, "%s could not check what uses %s: %s", err.Error())
 	}

@@ -41,8 +41,8 @@ type inspector struct {
 	peerNeeds   map[string]needsReply // by node
 	listeners   func() []footprint.Listener
 	// These two are set only in a round of all checks, and are nil when the inspector serves a single request.
-	watchdog *watchdog
-	searched *dataSearch
+	watchdog       *watchdog
+	lastDataSearch *dataSearch
 }
 
 func (c *Checker) newInspector() *inspector {
@@ -64,26 +64,26 @@ func (in *inspector) refresh() {
 	}
 }
 
-func (in *inspector) check(ctx context.Context, d readiness.Task) readiness.Finding {
+func (in *inspector) check(ctx context.Context, task readiness.Task) readiness.Finding {
 	switch {
-	case d.Check == readiness.Files:
-		return in.compareFiles(ctx, d)
-	case d.Check == readiness.Stray:
-		return in.checkStray(ctx, d)
-	case d.Check == readiness.Unmountable:
-		return in.checkHolders(ctx, d)
-	case d.Check == readiness.LeftBehind:
-		return in.checkData(ctx, d)
-	case d.Check == readiness.Versions:
-		return in.compareVersions(ctx, d)
-	case d.Check == readiness.Watched:
-		return in.checkMonitored(ctx, d)
-	case d.Check == readiness.Enabled:
-		return in.checkEnabled(ctx, d)
-	case d.Targets != nil:
-		return in.checkDevice(ctx, d)
+	case task.Check == readiness.Files:
+		return in.compareFiles(ctx, task)
+	case task.Check == readiness.Stray:
+		return in.checkStray(ctx, task)
+	case task.Check == readiness.Unmountable:
+		return in.checkHolders(ctx, task)
+	case task.Check == readiness.LeftBehind:
+		return in.checkData(ctx, task)
+	case task.Check == readiness.Versions:
+		return in.compareVersions(ctx, task)
+	case task.Check == readiness.Watched:
+		return in.checkMonitored(ctx, task)
+	case task.Check == readiness.Enabled:
+		return in.checkEnabled(ctx, task)
+	case task.Targets != nil:
+		return in.checkDevice(ctx, task)
 	}
-	return in.withNeeds(ctx, d, in.validation(ctx, d))
+	return in.addUnmetNeeds(ctx, task, in.validation(ctx, task))
 }
 
 // native reports whether Systole itself validates for an agent, as it does for units.
@@ -92,44 +92,44 @@ func (in *inspector) native(agent resources.AgentID) bool {
 }
 
 // validation runs a task's validate-all. A new fault from another vendor's agent is compared with the active node.
-func (in *inspector) validation(ctx context.Context, d readiness.Task) readiness.Finding {
-	found, res := in.validateInTurn(ctx, d)
+func (in *inspector) validation(ctx context.Context, task readiness.Task) readiness.Finding {
+	found, res := in.validateInTurn(ctx, task)
 	_, faulty := found.Problem()
 	// No need to ask the active node if software is missing here, or if an earlier round has already verified this fault.
-	needsControl := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
-	if faulty && needsControl && !in.failing(d.Key) {
-		return in.compareWithActive(ctx, found, d, res.Code)
+	needsComparison := !in.native(task.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
+	if faulty && needsComparison && !in.failing(task.Key) {
+		return in.compareWithActive(ctx, found, task, res.Code)
 	}
 	return found
 }
 
 // validateInTurn validates when the gate allows it, and starts over whenever a real operation interrupts.
-func (in *inspector) validateInTurn(ctx context.Context, d readiness.Task) (found readiness.Finding, res resources.Result) {
-	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
+func (in *inspector) validateInTurn(ctx context.Context, task readiness.Task) (found readiness.Finding, res resources.Result) {
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+task.Op.Timeout)
 	defer cancel()
-	validate := func(ctx context.Context) { found, res = in.validate(ctx, d.Key) }
+	validate := func(ctx context.Context) { found, res = in.validate(ctx, task.Key) }
 	for !in.busy {
-		if in.Gate.whenQuiet(ctx, d.Op.Agent, validate) {
+		if in.Gate.whenQuiet(ctx, task.Op.Agent, validate) {
 			return found, res
 		}
 		in.busy = ctx.Err() != nil
 	}
-	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the node is busy with other operations"), res
+	return readiness.Finding{Key: task.Key, Node: in.Node}.With(readiness.Unanswered, "the node is busy with other operations"), res
 }
 
 func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness.Finding, resources.Result) {
 	in.refresh()
-	i := slices.IndexFunc(in.tasks, func(d readiness.Task) bool { return d.Key == key })
+	i := slices.IndexFunc(in.tasks, func(task readiness.Task) bool { return task.Key == key })
 	if i < 0 || ctx.Err() != nil {
 		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check"), resources.Result{}
 	}
-	d := in.tasks[i]
-	res := in.validateWithTimeout(ctx, d.Op)
-	return in.judge(d, res), res
+	task := in.tasks[i]
+	res := in.validateWithTimeout(ctx, task.Op)
+	return in.judge(task, res), res
 }
 
-func (in *inspector) judge(d readiness.Task, res resources.Result) readiness.Finding {
-	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists})
+func (in *inspector) judge(task readiness.Task, res resources.Result) readiness.Finding {
+	return in.cluster.Judge(task, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists})
 }
 
 func exists(path string) bool {
@@ -176,17 +176,17 @@ func lacksValidation(ctx context.Context, agent resources.Agent) bool {
 	return err == nil && !slices.ContainsFunc(m.Actions, func(a resources.ActionSpec) bool { return a.Name == string(resources.ActionValidateAll) })
 }
 
-func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readiness.Finding {
-	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
-	in.watchdog.readsFiles()
-	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, Units: d.Units}.In(in.cluster))
+func (in *inspector) compareFiles(ctx context.Context, task readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
+	in.watchdog.limitToFileReads()
+	found, err := in.Compare(ctx, task.Peer, in.Node, samefiles.Scope{Patterns: task.Patterns, Units: task.Units}.In(in.cluster))
 	switch {
 	case errors.Is(err, samefiles.ErrNoAnswer):
 		return f.With(readiness.Unanswered, err.Error())
 	case err != nil:
 		return f.With(readiness.Unreadable, err.Error())
 	case len(found.Differences) > 0:
-		f.Upgrading = in.checker.Upgrading(ctx, d.Peer, in.Node)
+		f.Upgrading = in.checker.Upgrading(ctx, task.Peer, in.Node)
 		var parts []string
 		for _, difference := range found.Differences {
 			parts = append(parts, difference.Path+" ("+found.Describe(difference)+")")
@@ -198,21 +198,21 @@ func (in *inspector) compareFiles(ctx context.Context, d readiness.Task) readine
 
 // compareWithActive returns the fault f, which another vendor's agent has found, unless the active node gets the same
 // exit code. Some agents fail even where their resource runs well, as ocf:heartbeat:nginx does on Debian.
-func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, d readiness.Task, code resources.Code) readiness.Finding {
-	ctx, cancel := context.WithTimeout(ctx, quietTimeout+d.Op.Timeout)
+func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding, task readiness.Task, code resources.Code) readiness.Finding {
+	ctx, cancel := context.WithTimeout(ctx, quietTimeout+task.Op.Timeout)
 	defer cancel()
-	there, err := controlRoute.Ask(ctx, in.Peers, d.Peer, f.Resource)
+	there, err := controlRoute.Ask(ctx, in.Peers, task.Peer, f.Resource)
 	if err != nil {
 		return f.With(readiness.Unanswered, "its agent's complaint ("+f.Detail+") cannot be verified: "+err.Error())
 	}
 	if there == code {
-		return f.With(readiness.NotChecked, "its agent also complains on "+d.Peer+", where it runs ("+f.Detail+")")
+		return f.With(readiness.NotChecked, "its agent also complains on "+task.Peer+", where it runs ("+f.Detail+")")
 	}
 	return f
 }
 
-// control answers [inspector.compareWithActive] of a standby: it validates a resource that runs here, and returns the exit code.
-func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
+// validateForPeer answers [inspector.compareWithActive] of a standby: it validates a resource that runs here, and returns the exit code.
+func (c *Checker) validateForPeer(ctx context.Context, resource string) (code resources.Code, err error) {
 	in := c.newInspector()
 	op, runs := in.cluster.ControlValidation(resource, in.Node)
 	if !runs {

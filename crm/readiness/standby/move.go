@@ -64,19 +64,19 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	promotion, ports := make(chan []readiness.Blocker, 1), make(chan []readiness.Blocker, 1)
 	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
-	for _, d := range in.tasks {
+	for _, task := range in.tasks {
 		switch {
-		case !concerns(d.Key, d.Peer):
-		case d.Check == readiness.Unmountable:
-			all = append(all, in.unmountBlockers(ctx, d)...)
+		case !concerns(task.Key, task.Peer):
+		case task.Check == readiness.Unmountable:
+			all = append(all, in.unmountBlockers(ctx, task)...)
 		default:
-			f := in.check(ctx, d)
+			f := in.check(ctx, task)
 			if p, faulty := f.Problem(); ctx.Err() != nil {
 				unfinished = "it is busy, or its checks are slow"
 			} else if f.Verdict == readiness.Unanswered {
 				unfinished = f.Detail
 			} else if faulty {
-				all = append(all, readiness.Blocker{Weight: in.weight(d, f), Text: p.Brief()})
+				all = append(all, readiness.Blocker{Weight: in.blockerWeight(task, f), Text: p.Brief()})
 			}
 		}
 	}
@@ -100,12 +100,12 @@ func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []rea
 	return all
 }
 
-// weight returns Fatal if the start is sure to fail. A third-party agent may start successfully although its validation fails.
-func (in *inspector) weight(d readiness.Task, f readiness.Finding) readiness.Weight {
-	if d.Check != readiness.Validation || f.Verdict != readiness.Faulty || d.Runs {
+// blockerWeight returns Fatal if the start is sure to fail. A third-party agent may start successfully although its validation fails.
+func (in *inspector) blockerWeight(task readiness.Task, f readiness.Finding) readiness.Weight {
+	if task.Check != readiness.Validation || f.Verdict != readiness.Faulty || task.Runs {
 		return readiness.Harmful
 	}
-	if _, missing := in.Lookup(d.Op.Agent); missing != nil || in.native(d.Op.Agent) {
+	if _, missing := in.Lookup(task.Op.Agent); missing != nil || in.native(task.Op.Agent) {
 		return readiness.Fatal
 	}
 	return readiness.Harmful

@@ -46,10 +46,10 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 		listeners := footprint.Listeners()
 		cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
 		accountDirs := cluster.PersonalDirs(c.cfg.Node)
-		for _, t := range cluster.ActiveResources(c.cfg.Node) {
-			n := needsOf(ctx, t, listeners)
-			n.Persons = slices.Contains(accountDirs, t.MountPoint)
-			all[t.Resource] = n
+		for _, res := range cluster.ActiveResources(c.cfg.Node) {
+			n := needsOf(ctx, res, listeners)
+			n.Persons = slices.Contains(accountDirs, res.MountPoint)
+			all[res.Resource] = n
 		}
 		for _, f := range cluster.VirtualIPs() {
 			all[f.Resource] = needs{DefaultRoute: footprint.HasDefaultRoute(f.Address)}
@@ -61,45 +61,45 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 	return all, nil
 }
 
-func needsOf(ctx context.Context, t readiness.ActiveResource, listeners []footprint.Listener) (n needs) {
+func needsOf(ctx context.Context, res readiness.ActiveResource, listeners []footprint.Listener) (n needs) {
 	for _, l := range listeners {
-		if l.Of(t.Resource, t.Agent) {
+		if l.Of(res.Resource, res.Agent) {
 			n.Ports = append(n.Ports, l.Addr)
 		}
 	}
-	if t.Modules != "" {
-		n.Modules = footprint.UsedModules(t.Modules)
+	if res.Modules != "" {
+		n.Modules = footprint.UsedModules(res.Modules)
 	}
-	if t.Helper != "" && footprint.Program(t.Helper) != "" {
-		n.Programs = append(n.Programs, t.Helper)
+	if res.Helper != "" && footprint.Program(res.Helper) != "" {
+		n.Programs = append(n.Programs, res.Helper)
 	}
-	if t.CertbotDir != "" && footprint.Renews(ctx, t.CertbotDir) {
+	if res.CertbotDir != "" && footprint.Renews(ctx, res.CertbotDir) {
 		n.Programs = append(n.Programs, "certbot")
 	}
-	if t.MountPoint != "" {
-		n.Owners = footprint.Owners(ctx, t.MountPoint)
-		n.Groups = footprint.Groups(ctx, t.MountPoint)
+	if res.MountPoint != "" {
+		n.Owners = footprint.Owners(ctx, res.MountPoint)
+		n.Groups = footprint.Groups(ctx, res.MountPoint)
 	}
 	return n
 }
 
-// withNeeds turns a validation that has found no fault into a fault if this node lacks something that the active node uses.
-func (in *inspector) withNeeds(ctx context.Context, d readiness.Task, found readiness.Finding) readiness.Finding {
+// addUnmetNeeds turns a validation that has found no fault into a fault if this node lacks something that the active node uses.
+func (in *inspector) addUnmetNeeds(ctx context.Context, task readiness.Task, found readiness.Finding) readiness.Finding {
 	noObjection := found.Verdict == readiness.Passed || found.Verdict == readiness.NotChecked
-	if d.Peer == "" || !noObjection {
+	if task.Peer == "" || !noObjection {
 		return found
 	}
-	active := in.needsOn(ctx, d.Peer)
+	active := in.needsOn(ctx, task.Peer)
 	if active.err != nil && !isOlderRelease(active.err) {
 		return found.With(readiness.Unanswered, "its ports, users and modules are not known: "+active.err.Error())
 	}
-	n := active.needs[d.Resource]
-	unmet, err := in.unmetUsage(ctx, d)
+	n := active.needs[task.Resource]
+	unmet, err := in.unmetUsage(ctx, task)
 	if err != nil {
 		return found.With(readiness.Unanswered, "its files and programs are not known: "+err.Error())
 	}
-	lacks := slices.Concat(missingSoftware(ctx, n, d.Peer), otherOwners(n, d.Peer), otherGroups(n, d.Peer),
-		in.takenPorts(n, d), in.missingRoute(n, d), unmet)
+	lacks := slices.Concat(missingSoftware(ctx, n, task.Peer), mismatchedOwners(n, task.Peer), mismatchedGroups(n, task.Peer),
+		in.takenPorts(n, task), in.missingRoute(n, task), unmet)
 	if len(lacks) > 0 {
 		return found.With(readiness.Lacking, strings.Join(lacks, "; "))
 	}
@@ -135,8 +135,8 @@ func missingSoftware(ctx context.Context, n needs, active string) (lacks []strin
 // firstPerson is UID_MIN of login.defs(5), where human users begin. Most services work without the account of such a user.
 const firstPerson = 1000
 
-// otherOwners describes the users that own shared files on the active node, but are missing here or have another UID.
-func otherOwners(n needs, active string) (lacks []string) {
+// mismatchedOwners describes the users that own shared files on the active node, but are missing here or have another UID.
+func mismatchedOwners(n needs, active string) (lacks []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.Owners)) {
 		there, _ := strconv.Atoi(n.Owners[name])
 		here, err := user.Lookup(name)
@@ -150,7 +150,7 @@ func otherOwners(n needs, active string) (lacks []string) {
 	return lacks
 }
 
-func otherGroups(n needs, active string) (lacks []string) {
+func mismatchedGroups(n needs, active string) (lacks []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.Groups)) {
 		there, _ := strconv.Atoi(n.Groups[name])
 		here, err := user.LookupGroup(name)
@@ -166,25 +166,25 @@ func otherGroups(n needs, active string) (lacks []string) {
 
 // missingRoute reports a virtual IP whose active node has a default route while this node has none, unless a resource or script
 // may add the route. A failover drill would not notice this, because the nodes reach each other without a router.
-func (in *inspector) missingRoute(n needs, d readiness.Task) []string {
+func (in *inspector) missingRoute(n needs, task readiness.Task) []string {
 	lacksRoute := func(f readiness.VirtualIP) bool {
-		return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address)
+		return f.Resource == task.Resource && !footprint.HasDefaultRoute(f.Address)
 	}
 	if !n.DefaultRoute || !slices.ContainsFunc(in.cluster.VirtualIPs(), lacksRoute) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
 		return nil
 	}
-	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}
+	return []string{"there is no default route as on " + task.Peer + ", so clients in other networks would get no answer"}
 }
 
 // takenPorts describes the resource's ports that another program has bound on this node. It ignores ports that cluster resources
 // have bound, because a constraint may stop those resources before the failover.
-func (in *inspector) takenPorts(n needs, d readiness.Task) (lacks []string) {
-	if n.Ports == nil || d.Runs {
+func (in *inspector) takenPorts(n needs, task readiness.Task) (lacks []string) {
+	if n.Ports == nil || task.Runs {
 		return nil
 	}
-	running := append(in.cluster.ActiveResources(in.Node), readiness.ActiveResource{Resource: d.Resource, Agent: d.Op.Agent})
+	running := append(in.cluster.ActiveResources(in.Node), readiness.ActiveResource{Resource: task.Resource, Agent: task.Op.Agent})
 	for _, l := range in.listeners() {
-		ours := slices.ContainsFunc(running, func(t readiness.ActiveResource) bool { return l.Of(t.Resource, t.Agent) })
+		ours := slices.ContainsFunc(running, func(res readiness.ActiveResource) bool { return l.Of(res.Resource, res.Agent) })
 		if !ours && slices.ContainsFunc(n.Ports, l.Blocks) {
 			lacks = append(lacks, fmt.Sprintf("TCP port %d is in use by %s", l.Addr.Port(), l.Program))
 		}

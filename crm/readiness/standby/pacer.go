@@ -19,8 +19,8 @@ const (
 	probesPerWindow = 4
 )
 
-// target is the address to probe and its node. limited is true if the node's firewall limits the rate of connections.
-type target struct {
+// probeTarget is the address to probe and its node. limited is true if the node's firewall limits the rate of connections.
+type probeTarget struct {
 	node    string
 	address netip.Addr
 	limited bool
@@ -39,7 +39,7 @@ type pacedPort struct {
 }
 
 // pacedProbe probes a port. If the rate limit forbids that now, it returns the port's last reply.
-func (c *Checker) pacedProbe(ctx context.Context, a readiness.Address, to target, p readiness.Port) readiness.Reply {
+func (c *Checker) pacedProbe(ctx context.Context, a readiness.Address, to probeTarget, p readiness.Port) readiness.Reply {
 	send := func() readiness.Reply { return c.probe(ctx, a, to.address, p) }
 	if !to.limited {
 		return send()

@@ -34,7 +34,7 @@ type socket struct {
 type owner int
 
 const (
-	somethingElse  owner = iota // another service, or the machine's administration
+	unrelated      owner = iota // another service, or the machine's administration
 	unmanaged                   // a program outside the cluster, a container's proxy, systemd or the kernel
 	boundToAddress              // a program bound to the address but not tied to it by a constraint; it may bind all addresses
 	behindAddress               // a resource that a constraint ties to the address, or a proxy that is bound to it
@@ -67,29 +67,29 @@ func clientPorts(a readiness.Address, l *layout) []readiness.Port {
 }
 
 // socketOf classifies a listener with regard to the virtual IP f.
-func socketOf(l footprint.Listener, f readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
+func socketOf(l footprint.Listener, thisVIP readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
 	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
-	s.atAddress = l.Blocks(netip.AddrPortFrom(f.Address, s.Number))
+	s.atAddress = l.Blocks(netip.AddrPortFrom(thisVIP.Address, s.Number))
 	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
 		return s // fail2ban would shut out a node that keeps connecting to SSH
 	}
-	var holders []string // the resources that the socket belongs to
-	for _, t := range running {
-		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == s.Number {
+	var owners []string // the resources that the socket belongs to
+	for _, res := range running {
+		if server := risk.Server(res.Agent); l.Of(res.Resource, res.Agent) || server.KernelPort == s.Number {
 			s.Server = cmp.Or(s.Server, server.Kind)
-			holders = append(holders, t.Resource)
+			owners = append(owners, res.Resource)
 		}
 	}
-	leadsToHolder := func(vip readiness.VirtualIP) bool {
-		return slices.ContainsFunc(holders, func(resource string) bool { return slices.Contains(vip.Behind, resource) })
+	isTiedToOwner := func(vip readiness.VirtualIP) bool {
+		return slices.ContainsFunc(owners, func(resource string) bool { return slices.Contains(vip.Behind, resource) })
 	}
-	switch bound := l.Addr.Addr() == f.Address; {
-	case leadsToHolder(f), bound && holders == nil && slices.Contains(proxies, l.Program):
+	switch bound := l.Addr.Addr() == thisVIP.Address; {
+	case isTiedToOwner(thisVIP), bound && owners == nil && slices.Contains(proxies, l.Program):
 		s.owner = behindAddress
-	case bound && !slices.ContainsFunc(vips, leadsToHolder):
+	case bound && !slices.ContainsFunc(vips, isTiedToOwner):
 		s.owner = boundToAddress
-	case holders == nil:
+	case owners == nil:
 		s.owner = unmanaged
 	}
 	return s
@@ -201,16 +201,16 @@ func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports
 // web server outside the cluster, which is probably a reverse proxy. UDP ports of programs that are not tied to the address count
 // only for DNS, because an NTP server, for example, binds every address.
 func guessPorts(open []socket) (ports []readiness.Port) {
-	served := unmanaged
+	likeliest := unmanaged
 	for _, s := range open {
 		if !s.UDP || s.owner == behindAddress {
-			served = max(served, s.owner)
+			likeliest = max(likeliest, s.owner)
 		}
 	}
 	for _, s := range open {
-		isWeb, isDNS := isWebPort(s.Port), s.Number == 53 && served != behindAddress
-		looksLikeService := isDNS || !s.UDP && (isWeb || s.owner == served)
-		isUsed := s.owner == behindAddress || s.owner != somethingElse && looksLikeService
+		isWeb, isDNS := isWebPort(s.Port), s.Number == 53 && likeliest != behindAddress
+		looksLikeService := isDNS || !s.UDP && (isWeb || s.owner == likeliest)
+		isUsed := s.owner == behindAddress || s.owner != unrelated && looksLikeService
 		if s.owner > unmanaged || isWeb || isDNS || s.Server != "" && s.Server != servers.Other {
 			s.Certainty = readiness.Likely
 		}

@@ -69,7 +69,7 @@ func TestOwnerOutranksBoundAddress(t *testing.T) {
 	l := footprint.Listener{Addr: netip.MustParseAddrPort("192.0.2.21:2049"), Program: "nfsd"}
 	f := readiness.VirtualIP{Address: l.Addr.Addr(), Behind: []string{"app"}}
 	agent := resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}
-	for resource, want := range map[string]owner{"app": behindAddress, "other": somethingElse, "untied": boundToAddress} {
+	for resource, want := range map[string]owner{"app": behindAddress, "other": unrelated, "untied": boundToAddress} {
 		running := []readiness.ActiveResource{{Resource: resource, Agent: agent}}
 		if got := socketOf(l, f, running, []readiness.VirtualIP{f, {Behind: []string{"other"}}}); got.owner != want {
 			t.Errorf("a socket of %s has owner %d, want %d", resource, got.owner, want)

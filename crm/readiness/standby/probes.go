@@ -48,15 +48,15 @@ func (h *localAddress) probeFrom(ctx context.Context, node string, ports []readi
 	return probeRoute.Local(h.cfg.Node, h.probePorts).Ask(ctx, h.cfg.Peers, node, request)
 }
 
-func (c *Checker) probePorts(ctx context.Context, q probeRequest) (probeResponse, error) {
-	a, err := c.address(ctx, q.Resource)
+func (c *Checker) probePorts(ctx context.Context, req probeRequest) (probeResponse, error) {
+	a, err := c.address(ctx, req.Resource)
 	if err != nil {
 		return probeResponse{}, err
 	}
-	got := probeResponse{Replies: make([]readiness.Reply, len(q.Ports)), OnNIC: a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
+	got := probeResponse{Replies: make([]readiness.Reply, len(req.Ports)), OnNIC: a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
 	var running sync.WaitGroup
-	for i, p := range q.Ports {
-		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, target{a.Node, a.Address, q.Limited}, p) })
+	for i, p := range req.Ports {
+		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, probeTarget{a.Node, a.Address, req.Limited}, p) })
 	}
 	running.Wait()
 	return got, ctx.Err()
@@ -119,25 +119,25 @@ func (c *Checker) Visit(ctx context.Context, node, resource string, questions []
 	return c.visitFrom(ctx, node, visitRequest{Resource: resource, Questions: questions})
 }
 
-func (c *Checker) visitFrom(ctx context.Context, node string, v visitRequest) ([]client.Answer, error) {
+func (c *Checker) visitFrom(ctx context.Context, node string, req visitRequest) ([]client.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	return visitRoute.Local(c.cfg.Node, c.visit).Ask(ctx, c.cfg.Peers, node, v)
+	return visitRoute.Local(c.cfg.Node, c.visit).Ask(ctx, c.cfg.Peers, node, req)
 }
 
-func (c *Checker) visit(ctx context.Context, v visitRequest) ([]client.Answer, error) {
-	a, err := c.address(ctx, v.Resource)
+func (c *Checker) visit(ctx context.Context, req visitRequest) ([]client.Answer, error) {
+	a, err := c.address(ctx, req.Resource)
 	switch {
 	case err != nil:
 		return nil, err
-	case v.Own:
+	case req.Own:
 		a.Address = ownAddress(ctx, a.Address)
 	case a.Node != c.cfg.Node && client.IsLocal(a.Address):
 		return nil, errors.New(c.cfg.Node + " has that address too")
 	}
-	answers := make([]client.Answer, len(v.Questions))
+	answers := make([]client.Answer, len(req.Questions))
 	var running sync.WaitGroup
-	for i, q := range v.Questions {
+	for i, q := range req.Questions {
 		running.Go(func() {
 			answers[i].Port = q.Port
 			if q.HTTP || q.TLS {
@@ -182,15 +182,15 @@ type standbyResponse struct {
 }
 
 // describeStandby answers a standbyRequest.
-func (c *Checker) describeStandby(ctx context.Context, q standbyRequest) (standbyResponse, error) {
-	a, err := c.address(ctx, q.Resource)
+func (c *Checker) describeStandby(ctx context.Context, req standbyRequest) (standbyResponse, error) {
+	a, err := c.address(ctx, req.Resource)
 	if err != nil {
 		return standbyResponse{}, err
 	}
-	c.saveHandover(q)
+	c.saveHandover(req)
 	here := standbyResponse{Own: ownAddress(ctx, a.Address), Limited: footprint.CountsConnections()}
 	tcp, udp := footprint.Bound()
-	for i, p := range q.Ports {
+	for i, p := range req.Ports {
 		o, sockets := readiness.StandbyObservation{Port: p}, tcp
 		if p.UDP {
 			sockets = udp
@@ -202,7 +202,7 @@ func (c *Checker) describeStandby(ctx context.Context, q standbyRequest) (standb
 				o.CoversOwn = o.CoversOwn || l.Blocks(netip.AddrPortFrom(here.Own, p.Number))
 			}
 		}
-		if question := q.Questions[i]; o.CoversOwn && o.CoversAddress && (question.TLS || p.Page) {
+		if question := req.Questions[i]; o.CoversOwn && o.CoversAddress && (question.TLS || p.Page) {
 			o.Fault = serverFault(client.Ask(ctx, here.Own, question), p.Page)
 		}
 		here.Ports = append(here.Ports, o)

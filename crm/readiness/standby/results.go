@@ -39,11 +39,11 @@ type entry struct {
 	confirmed    bool
 	failingSince time.Time
 	// withoutResult is how long the check has had no result, leaving out the times when a node was absent.
-	waited  time.Duration
-	running int // attempts that have not ended
+	withoutResult time.Duration
+	running       int // attempts that have not ended
 	// lastDuration is how long the last attempt with a result took, not counting the agent's validate-all.
-	took     time.Duration
-	watchdog *watchdog // of the last attempt
+	lastDuration time.Duration
+	watchdog     *watchdog // of the last attempt
 }
 
 // resultTable has an entry for each check of this node. The zero value is empty, and it is safe for concurrent use.
@@ -114,13 +114,13 @@ func (t *resultTable) get(id checkID) (e entry) {
 
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
 
-// stalls reports whether a check is running for much longer than last time. A validation has its own timeout instead.
-func (e entry) stalls() bool {
-	if e.took == 0 {
+// isMuchSlowerThanUsual reports whether a check is running for much longer than last time. A validation has its own timeout instead.
+func (e entry) isMuchSlowerThanUsual() bool {
+	if e.lastDuration == 0 {
 		return false
 	}
 	since := e.watchdog.since.Load()
-	return since != nil && time.Since(*since) > max(stallsAfter, 2*e.took)
+	return since != nil && time.Since(*since) > max(stallsAfter, 2*e.lastDuration)
 }
 
 // isDue reports whether a round with this trigger runs the check. A hung check is rarely repeated, as it may hang a peer too.
@@ -146,11 +146,11 @@ func (e *entry) record(f readiness.Finding, why trigger) {
 	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
 	switch {
 	case f.Verdict == readiness.Overdue && why == userRequest: // report it as a problem at once
-		e.finding, e.waited = f, readiness.ExpiresAfter
+		e.finding, e.withoutResult = f, readiness.ExpiresAfter
 	case f.Verdict == readiness.Overdue: // report it after confirmAfter: the machine may only have paused
-		e.finding, e.waited = f, max(e.waited, readiness.ExpiresAfter-confirmAfter)
+		e.finding, e.withoutResult = f, max(e.withoutResult, readiness.ExpiresAfter-confirmAfter)
 	case !e.inconclusive:
-		e.finding, e.waited = f, 0
+		e.finding, e.withoutResult = f, 0
 		e.judge(why)
 	case why == userRequest && !e.hangs(), e.finding.Verdict == readiness.Unanswered: // show why there is no result
 		e.finding = f
@@ -186,11 +186,11 @@ func (t *resultTable) problems() (open []problem.Problem) {
 			open[i].Nodes, open[i].Cause = slices.Concat(open[i].Nodes, p.Nodes), open[i].Cause+" "+p.Cause
 		}
 	}
-	for _, e := range t.matching(func(e *entry) bool { return e.confirmed || e.waited >= readiness.ExpiresAfter }) {
+	for _, e := range t.matching(func(e *entry) bool { return e.confirmed || e.withoutResult >= readiness.ExpiresAfter }) {
 		if e.confirmed {
 			add(*e.fault)
 		}
-		if e.waited >= readiness.ExpiresAfter {
+		if e.withoutResult >= readiness.ExpiresAfter {
 			p, _ := e.overdue().ProblemTitled(e.title)
 			add(p)
 		}

@@ -125,21 +125,21 @@ func (c *Checker) standbyRound(ctx context.Context, why trigger) {
 		return
 	}
 	if why >= routine {
-		c.devicesChecked, c.searched = time.Time{}, &dataSearch{}
+		c.devicesChecked, c.lastDataSearch = time.Time{}, &dataSearch{}
 	}
 	skipDevices := time.Since(c.devicesChecked) < deviceInterval
 	in := c.roundInspector(why, skipDevices)
 	c.lastCIB = in.doc
-	for _, d := range c.assignTasks(in) {
-		id := checkID{Key: d.Key}
+	for _, task := range c.assignTasks(in) {
+		id := checkID{Key: task.Key}
 		if ctx.Err() != nil || !c.results.get(id).isDue(why) {
 			continue
 		}
-		if !c.attempt(ctx, in, d, why) { // the abandoned check may still write to the old inspector
-			c.searched = &dataSearch{}
+		if !c.attempt(ctx, in, task, why) { // the abandoned check may still write to the old inspector
+			c.lastDataSearch = &dataSearch{}
 			in = c.roundInspector(why, skipDevices)
 		}
-		if d.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
+		if task.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
 			c.devicesChecked = time.Now()
 		}
 	}
@@ -148,7 +148,7 @@ func (c *Checker) standbyRound(ctx context.Context, why trigger) {
 func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 	in := c.newInspector()
 	in.failing = func(k readiness.Key) bool { return c.results.get(checkID{Key: k}).fault != nil }
-	in.searched, in.skipDevices, in.purpose = c.searched, skipDevices, fencing.RoutineCheck
+	in.lastDataSearch, in.skipDevices, in.purpose = c.lastDataSearch, skipDevices, fencing.RoutineCheck
 	if why == userRequest {
 		in.purpose = fencing.AskedCheck
 	}
@@ -159,32 +159,32 @@ func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
-	for _, d := range tasks {
-		titles[checkID{Key: d.Key}] = services.Title(d.Resource)
+	for _, task := range tasks {
+		titles[checkID{Key: task.Key}] = services.Title(task.Resource)
 	}
 	c.assign(standbyChecks, titles)
-	hangs := func(d readiness.Task) bool { return c.results.get(checkID{Key: d.Key}).hangs() }
+	hangs := func(task readiness.Task) bool { return c.results.get(checkID{Key: task.Key}).hangs() }
 	last := lists.Filter(tasks, hangs)
 	return append(slices.DeleteFunc(tasks, hangs), last...)
 }
 
 // attempt runs one check in a goroutine, because a context cannot end a call that hangs in a file system. It returns
 // false if it has abandoned the check.
-func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, why trigger) (ended bool) {
-	id, began, done := checkID{Key: d.Key}, time.Now(), make(chan struct{})
+func (c *Checker) attempt(ctx context.Context, in *inspector, task readiness.Task, why trigger) (ended bool) {
+	id, began, done := checkID{Key: task.Key}, time.Now(), make(chan struct{})
 	var e *entry
 	c.results.with(id, func(current *entry) {
 		e = current
 		e.running++
-		e.watchdog = newWatchdog(d, e.took)
+		e.watchdog = newWatchdog(task, e.lastDuration)
 		in.watchdog = e.watchdog
 	})
 	watchdog := in.watchdog
 	defer watchdog.Stop()
 	c.attempts.Go(func() {
 		defer close(done)
-		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node}.With(readiness.Unanswered, "the check has failed; see the log")
-		c.recoverPanic(func() { f = in.check(ctx, d) })
+		f := readiness.Finding{Key: task.Key, Node: c.cfg.Node}.With(readiness.Unanswered, "the check has failed; see the log")
+		c.recoverPanic(func() { f = in.check(ctx, task) })
 		c.results.mu.Lock()
 		defer c.results.mu.Unlock()
 		e.running--
@@ -192,7 +192,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 			e.record(f, why)
 		}
 		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
-			e.took = max(time.Since(*since), time.Millisecond)
+			e.lastDuration = max(time.Since(*since), time.Millisecond)
 		}
 	})
 	select {
@@ -200,7 +200,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 		return true
 	case <-ctx.Done():
 	case <-watchdog.C:
-		f := readiness.Finding{Key: d.Key, Node: c.cfg.Node, Peer: d.Peer}
+		f := readiness.Finding{Key: task.Key, Node: c.cfg.Node, Peer: task.Peer}
 		c.results.with(id, func(e *entry) {
 			if e.running > 0 {
 				e.record(f.With(readiness.Overdue, "has not ended after "+problem.Length(time.Since(began))), why)
@@ -213,32 +213,32 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Task, 
 // watchdog fires when a check is overdue.
 type watchdog struct {
 	*time.Timer
-	// forFiles is the time limit for the last phase of a check, in which it only reads files.
-	forFiles time.Duration
+	// fileReadLimit is the time limit for the last phase of a check, in which it only reads files.
+	fileReadLimit time.Duration
 	// since is when the check began, not counting the agent's validate-all. It is nil until then, and after the check ends.
 	since atomic.Pointer[time.Time]
 }
 
 // newWatchdog starts the timer for a check, long enough for all its timeouts. took is the duration of its last attempt.
-func newWatchdog(d readiness.Task, took time.Duration) *watchdog {
-	limit := time.Minute + 2*d.Op.Timeout + 2*deviceTimeout*time.Duration(len(d.Targets))
-	if d.Check == readiness.LeftBehind {
+func newWatchdog(task readiness.Task, took time.Duration) *watchdog {
+	limit := time.Minute + 2*task.Op.Timeout + 2*deviceTimeout*time.Duration(len(task.Targets))
+	if task.Check == readiness.LeftBehind {
 		limit = checkInterval
 	}
-	w := &watchdog{Timer: time.NewTimer(limit), forFiles: usageTimeout}
+	w := &watchdog{Timer: time.NewTimer(limit), fileReadLimit: usageTimeout}
 	if took > 0 {
-		w.forFiles = max(minReadTimeout, backoffFactor*took)
+		w.fileReadLimit = max(minReadTimeout, backoffFactor*took)
 	}
-	if d.Check != readiness.Validation || d.Targets != nil {
+	if task.Check != readiness.Validation || task.Targets != nil {
 		w.since.Store(new(time.Now()))
 	}
 	return w
 }
 
 // limitToFileReads restarts the timer with the shorter limit, once a check no longer waits for an agent. w may be nil.
-func (w *watchdog) readsFiles() {
+func (w *watchdog) limitToFileReads() {
 	if w != nil {
-		w.Reset(w.forFiles)
+		w.Reset(w.fileReadLimit)
 		w.since.CompareAndSwap(nil, new(time.Now()))
 	}
 }

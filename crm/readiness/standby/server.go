@@ -80,7 +80,7 @@ type Report struct {
 }
 
 // uncheckedNode returns a finding without a key, which says that none of the node's checks has a result.
-func unfinished(node, why string) readiness.Finding {
+func uncheckedNode(node, why string) readiness.Finding {
 	return readiness.Finding{Node: node}.With(readiness.Unanswered, why)
 }
 
@@ -93,7 +93,7 @@ func Gaps(reports []Report) []readiness.Finding {
 func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Finding) {
 	for _, r := range reports {
 		if r.Error != "" {
-			all = append(all, unfinished(r.Node, r.Error))
+			all = append(all, uncheckedNode(r.Node, r.Error))
 		}
 		all = append(all, r.Findings...)
 	}
@@ -103,7 +103,7 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 // Mount adds the routes that other nodes ask.
 func (c *Checker) Mount(mux *rpc.Mux) {
 	mux.Handle(checkPath, obeyingDeadline(api.Endpoint(api.MaxBody, c.checkNow)))
-	controlRoute.Mount(mux, c.control)
+	controlRoute.Mount(mux, c.validateForPeer)
 	needsRoute.Mount(mux, c.needs)
 	moveRoute.Mount(mux, c.localBlockers)
 	usageRoute.Mount(mux, c.usage)
@@ -145,7 +145,7 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	for i, f := range r.Findings {
 		if f.Check.OfAddress() && f.Verdict == readiness.Passed && f.At.Before(began) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
-		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).stalls() {
+		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).isMuchSlowerThanUsual() {
 			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")
 		}
 	}

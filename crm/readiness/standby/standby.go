@@ -82,7 +82,7 @@ type Checker struct {
 	// Only the standby rounds use these.
 	devicesChecked time.Time
 	lastCIB        *cib.CIB
-	searched       *dataSearch
+	lastDataSearch *dataSearch
 	// addresses has this node's virtual IPs by resource ID. Only the address rounds use it.
 	addresses map[string]*localAddress
 
@@ -105,7 +105,7 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, searched: &dataSearch{}, requests: [groups]chan request{make(chan request, maxRequests), make(chan request, maxRequests)},
+	return &Checker{cfg: cfg, lastDataSearch: &dataSearch{}, requests: [groups]chan request{make(chan request, maxRequests), make(chan request, maxRequests)},
 		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
 }
 
@@ -157,13 +157,13 @@ func (c *Checker) Run(ctx context.Context) {
 // clock, so that a pause of the machine expires nothing. While a node is offline, missing results are expected, and only hung
 // checks age.
 func (c *Checker) ageResults() {
-	isComplete := c.cfg.HasLease()
+	allPresent := c.cfg.HasLease()
 	for r := range command.Records(c.cfg.CIB()) {
-		isComplete = isComplete && r.Online
+		allPresent = allPresent && r.Online
 	}
 	c.results.each(func(e *entry) {
-		if isComplete || e.hangs() {
-			e.waited += recheckInterval
+		if allPresent || e.hangs() {
+			e.withoutResult += recheckInterval
 		}
 	})
 }

@@ -219,8 +219,8 @@ func TestStalledCheckLeavesAGap(t *testing.T) {
 		m.hangs.Store(true)
 		ctx, cancel := context.WithTimeout(m.t.Context(), 4*time.Second)
 		defer cancel()
-		m.results.each(func(e *entry) { e.took = time.Millisecond })
-		time.AfterFunc(time.Second, func() { m.results.each(func(e *entry) { e.watchdog.readsFiles() }) })
+		m.results.each(func(e *entry) { e.lastDuration = time.Millisecond })
+		time.AfterFunc(time.Second, func() { m.results.each(func(e *entry) { e.watchdog.limitToFileReads() }) })
 		if reports := m.Everywhere(ctx); len(Gaps(reports)) != 1 {
 			t.Errorf("got %+v, want a gap", reports)
 		}

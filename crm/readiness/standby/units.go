@@ -19,10 +19,10 @@ import (
 const daemonUnit = "systoled.service"
 
 func (in *inspector) unitTasks() (tasks []readiness.Task) {
-	for _, d := range in.tasks {
-		if d.Check == readiness.Validation && d.Runs && readiness.IsUnit(d.Op.Agent) {
-			d.Check = readiness.Watched
-			tasks = append(tasks, d)
+	for _, task := range in.tasks {
+		if task.Check == readiness.Validation && task.Runs && readiness.IsUnit(task.Op.Agent) {
+			task.Check = readiness.Watched
+			tasks = append(tasks, task)
 		}
 	}
 	if unit, _ := process.Origin(os.Getpid()); unit == daemonUnit {
@@ -33,28 +33,28 @@ func (in *inspector) unitTasks() (tasks []readiness.Task) {
 
 // checkMonitored checks that a unit has a recurring monitor, and that it does more than group other units, as Debian's
 // postgresql.service does. Such a unit stays active when the real server dies.
-func (in *inspector) checkMonitored(ctx context.Context, d readiness.Task) readiness.Finding {
+func (in *inspector) checkMonitored(ctx context.Context, task readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
-	f := readiness.Finding{Key: d.Key, Node: in.Node}
-	behind, err := in.machine.Systemd.RealUnits(ctx, d.Op.Agent.Type)
+	f := readiness.Finding{Key: task.Key, Node: in.Node}
+	behind, err := in.machine.Systemd.RealUnits(ctx, task.Op.Agent.Type)
 	behind = slices.DeleteFunc(behind, in.cluster.HasAgent)
 	switch {
 	case err != nil && !errors.Is(err, systemd.ErrNoSystemd):
 		return f.With(readiness.Unanswered, err.Error())
 	case len(behind) > 0:
 		return f.With(readiness.Faulty, "systemd:"+strings.Join(behind, " and systemd:"))
-	case in.cluster.Unmonitored(d.Resource):
+	case in.cluster.Unmonitored(task.Resource):
 		return f.With(readiness.Lacking, "")
 	}
 	return f.With(readiness.Passed, "")
 }
 
 // checkEnabled checks that the daemon's own unit starts at boot.
-func (in *inspector) checkEnabled(ctx context.Context, d readiness.Task) readiness.Finding {
+func (in *inspector) checkEnabled(ctx context.Context, task readiness.Task) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
-	f := readiness.Finding{Key: d.Key, Node: in.Node}
+	f := readiness.Finding{Key: task.Key, Node: in.Node}
 	unit, err := in.machine.Systemd.Define(ctx, daemonUnit)
 	switch {
 	case err != nil:
@@ -66,14 +66,14 @@ func (in *inspector) checkEnabled(ctx context.Context, d readiness.Task) readine
 }
 
 // checkStray checks that a unit which the cluster does not run here is stopped.
-func (in *inspector) checkStray(ctx context.Context, d readiness.Task) readiness.Finding {
-	f := readiness.Finding{Key: d.Key, Node: in.Node}
+func (in *inspector) checkStray(ctx context.Context, task readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node}
 	var running []string
 	var err error
 	list := func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 		defer cancel()
-		running, err = in.Strays(ctx, d.Resource)
+		running, err = in.Strays(ctx, task.Resource)
 	}
 	in.busy = in.busy || !in.Gate.whenQuietWithTimeout(ctx, anyAgent, list)
 	switch {

@@ -42,52 +42,52 @@ func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, erro
 
 // localAndActive returns the local server, and what the same server uses on the active node. The active node is asked once per
 // round. If it runs an older release that cannot answer, the usage is empty.
-func (in *inspector) localAndActive(ctx context.Context, d readiness.Task) (usage.Server, usage.Usage, error) {
-	in.watchdog.readsFiles()
-	there, known := in.usages[d.Resource]
+func (in *inspector) localAndActive(ctx context.Context, task readiness.Task) (usage.Server, usage.Usage, error) {
+	in.watchdog.limitToFileReads()
+	there, known := in.usages[task.Resource]
 	if !known {
-		there.Usage, there.err = usageRoute.Ask(ctx, in.Peers, d.Peer, d.Resource)
+		there.Usage, there.err = usageRoute.Ask(ctx, in.Peers, task.Peer, task.Resource)
 		if isOlderRelease(there.err) {
 			there.err = nil
 		}
-		in.usages[d.Resource] = there
+		in.usages[task.Resource] = there
 	}
-	here, err := in.open(ctx, d.Resource)
+	here, err := in.open(ctx, task.Resource)
 	return here, there.Usage, errors.Join(there.err, err)
 }
 
 // unmetUsage lists what the server uses on its active node, and this node lacks.
-func (in *inspector) unmetUsage(ctx context.Context, d readiness.Task) ([]string, error) {
-	if !d.ComparesUsage() {
+func (in *inspector) unmetUsage(ctx context.Context, task readiness.Task) ([]string, error) {
+	if !task.ComparesUsage() {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	here, there, err := in.localAndActive(ctx, d)
+	here, there, err := in.localAndActive(ctx, task)
 	if err != nil {
 		return nil, err
 	}
-	return here.Lacks(ctx, d.Peer, there)
+	return here.Lacks(ctx, task.Peer, there)
 }
 
-func (in *inspector) skew(ctx context.Context, d readiness.Task) (usage.Skew, error) {
+func (in *inspector) versionDifference(ctx context.Context, task readiness.Task) (usage.Skew, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	here, there, err := in.localAndActive(ctx, d)
+	here, there, err := in.localAndActive(ctx, task)
 	if err != nil {
 		return usage.Skew{}, err
 	}
-	return here.Skew(ctx, d.Peer, there)
+	return here.Skew(ctx, task.Peer, there)
 }
 
-func (in *inspector) compareVersions(ctx context.Context, d readiness.Task) readiness.Finding {
-	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
-	skew, err := in.skew(ctx, d)
+func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
+	skew, err := in.versionDifference(ctx, task)
 	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
 	switch {
 	case err != nil:
 		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
-	case skew.Packages != "" && risk.Server(d.Op.Agent).Kind == servers.Database:
+	case skew.Packages != "" && risk.Server(task.Op.Agent).Kind == servers.Database:
 		return f.With(readiness.Faulty, detail+". A move to the newer release is one-way, because that may convert the data")
 	case detail != "":
 		return f.With(readiness.Faulty, detail)
@@ -108,11 +108,11 @@ func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
 // packageSkew describes the first difference between the packages of this node and of the node active; "" if there is none.
 func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
 	in := c.newInspector()
-	for _, d := range in.tasks {
-		if d.Check != readiness.Versions || d.Peer != active {
+	for _, task := range in.tasks {
+		if task.Check != readiness.Versions || task.Peer != active {
 			continue
 		}
-		if skew, err := in.skew(ctx, d); err != nil || skew.Packages != "" {
+		if skew, err := in.versionDifference(ctx, task); err != nil || skew.Packages != "" {
 			return skew.Packages, err
 		}
 	}

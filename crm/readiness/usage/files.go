@@ -19,8 +19,8 @@ import (
 
 // This file finds a server's configuration files, and the paths and certificates that they refer to.
 
-// housekeeping are the configuration files of a package that its server does not read.
-var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
+// unreadPackageFiles are the configuration files of a package that its server does not read.
+var unreadPackageFiles = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
 
 // perMachine are the files of which each machine has its own.
 var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
@@ -30,7 +30,7 @@ var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/et
 func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 	candidates := slices.Clone(s.unit.Settings)
 	for _, path := range s.unit.Commands {
-		if !isOutput(path) && s.text(path) != nil {
+		if !isOutput(path) && s.readText(path) != nil {
 			candidates = append(candidates, path)
 		}
 	}
@@ -49,7 +49,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 		}
 	}
 	return slices.DeleteFunc(lists.SortedSet(patterns), func(path string) bool {
-		unread := readiness.Covers(housekeeping, path) && path != s.unit.Script
+		unread := readiness.Covers(unreadPackageFiles, path) && path != s.unit.Script
 		return isInvalidPattern(path) || isPackagePath(path) || unread || readiness.Covers(perMachine, path)
 	}), nil
 }
@@ -62,7 +62,7 @@ func (s Server) Reads(ctx context.Context) ([]string, error) {
 	}
 	named, _, err := s.configuredPaths(ctx)
 	for _, path := range named {
-		if info := s.stat(path); s.lacks(path) || info != nil && !info.IsDir() {
+		if info := s.statPrerequisite(path); s.isMissing(path) || info != nil && !info.IsDir() {
 			files = append(files, path, samefiles.Resolve(path))
 		}
 	}
@@ -82,8 +82,8 @@ func isPackagePath(path string) bool {
 	return readiness.Within(path, "/usr", "/bin", "/sbin", "/lib") && !readiness.Within(path, "/usr/local")
 }
 
-// text returns the contents of a small text file, and nil for anything else.
-func (s Server) text(path string) []byte {
+// readText returns the contents of a small text file, and nil for anything else.
+func (s Server) readText(path string) []byte {
 	if !s.isPrerequisite(path) {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 	}
 	paths = lists.SortedSet(paths)
 	for _, path := range paths {
-		if info := s.stat(path); info != nil && !s.expiry(path).IsZero() {
+		if info := s.statPrerequisite(path); info != nil && !s.expiry(path).IsZero() {
 			edited = later(edited, info.ModTime())
 		}
 	}
@@ -131,7 +131,7 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 
 // certificatesIn returns the .pem files of a directory in /etc, for a server that loads all of them, as HAProxy does.
 func (s Server) certificatesIn(dir string) []string {
-	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil { // /etc/ssl/certs has only CAs
+	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.statPrerequisite(dir) == nil { // /etc/ssl/certs has only CAs
 		return nil
 	}
 	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing
@@ -143,7 +143,7 @@ func (s Server) expiry(path string) time.Time {
 	if name := filepath.Base(path); strings.HasPrefix(name, "ca-") || filepath.Ext(name) == ".so" || readiness.Within(path, "/var/log") {
 		return time.Time{}
 	}
-	for block, rest := pem.Decode(s.text(path)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(s.readText(path)); block != nil; block, rest = pem.Decode(rest) {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
 			return certificate.NotAfter
 		}

@@ -46,7 +46,7 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 			wanted = append(wanted, p.Path)
 		}
 	}
-	if missing := slices.DeleteFunc(lists.SortedSet(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
+	if missing := slices.DeleteFunc(lists.SortedSet(wanted), func(path string) bool { return !s.isMissing(path) }); len(missing) > 0 {
 		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", joinFirst(missing, " or "), active))
 	}
 	for _, dir := range there.Mounts {
@@ -62,7 +62,7 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 	if own := s.accountsChecksum(ctx); own != "" && there.Accounts != "" && own != there.Accounts {
 		lacks = append(lacks, fmt.Sprintf("%s has other users or passwords than on %s", s.Server.Title, active))
 	}
-	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.code().Newest)}, there) {
+	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.runningCode().Newest)}, there) {
 		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
 	}
 	return slices.Concat(lacks, s.restrictedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
@@ -168,7 +168,7 @@ func (a Access) isStricter(other Access) bool {
 func (s Server) restrictedDirs(paths []string, active string, there Usage) (lacks []string) {
 	for _, path := range lists.SortedSet(paths) {
 		theirs, isDir := there.Access[path]
-		info := s.stat(path)
+		info := s.statPrerequisite(path)
 		if !isDir || info == nil {
 			continue
 		}

@@ -104,8 +104,8 @@ func (s Server) isPrerequisite(path string) bool {
 	return lasting
 }
 
-// stat returns nil for a path that is absent or is no prerequisite.
-func (s Server) stat(path string) fs.FileInfo {
+// statPrerequisite returns nil for a path that is absent or is no prerequisite.
+func (s Server) statPrerequisite(path string) fs.FileInfo {
 	if !s.isPrerequisite(path) {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s Server) stat(path string) fs.FileInfo {
 	return info
 }
 
-func (s Server) lacks(path string) bool {
+func (s Server) isMissing(path string) bool {
 	if !s.isPrerequisite(path) {
 		return false
 	}
@@ -134,10 +134,10 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	code := s.code()
+	code := s.runningCode()
 	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accountsChecksum(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
 	for _, path := range named {
-		switch info := s.stat(path); {
+		switch info := s.statPrerequisite(path); {
 		case info == nil: // absent, or not needed for a start
 		case info.IsDir(), info.Mode().IsRegular() && !isOutput(path):
 			u.Paths = append(u.Paths, path)
@@ -152,7 +152,7 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	u.Groups = memberships(code.Users)
 	u.Access = map[string]Access{}
 	for _, path := range u.Paths {
-		if info := s.stat(path); info != nil && info.IsDir() {
+		if info := s.statPrerequisite(path); info != nil && info.IsDir() {
 			u.Access[path] = accessTo(info)
 			if isMountPoint(path) && !isEmpty(path) {
 				u.Mounts = append(u.Mounts, path)
@@ -163,8 +163,8 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	return u, err
 }
 
-// code returns the programs and users of the server's running processes.
-func (s Server) code() footprint.Code {
+// runningCode returns the programs and users of the server's running processes.
+func (s Server) runningCode() footprint.Code {
 	agent := s.Agent
 	if s.unit.Unit != "" { // the resource may name an alias
 		agent.Type = s.unit.Unit

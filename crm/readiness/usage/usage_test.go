@@ -24,7 +24,7 @@ func TestReleases(t *testing.T) {
 	} {
 		s := Server{unit: systemd.Definition{File: unit}}
 		s.Server, _ = servers.Lookup(row.server)
-		if same := s.release(Program{Path: row.path, Version: row.a}) == s.release(Program{Path: row.path, Version: row.b}); same != row.same {
+		if same := s.significantVersion(Program{Path: row.path, Version: row.a}) == s.significantVersion(Program{Path: row.path, Version: row.b}); same != row.same {
 			t.Errorf("%+v: got %v", row, same)
 		}
 	}
@@ -36,7 +36,7 @@ func TestWhatAStandbyCannotLack(t *testing.T) {
 		"/absent/file": true, "/absent/shared": false, "/absent/shared/file": false, "/absent/shared2": true, "/absent/a.local": false,
 		"/absent/made/file": false, "/run/absent": false,
 	} {
-		if s.lacks(path) != want {
+		if s.isMissing(path) != want {
 			t.Errorf("lacks(%s) is not %v", path, want)
 		}
 	}

@@ -91,7 +91,7 @@ func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ 
 		return s.sitePrograms(), nil
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		info := s.stat(path)
+		info := s.statPrerequisite(path)
 		return info == nil || !info.Mode().IsRegular()
 	})
 	packages, err := s.Cache.packages.Of(ctx, paths...)
@@ -127,7 +127,7 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 		clause := fmt.Sprintf("%s has %s %s, but %s has %s", s.Node, own.Package, upstream(own.Version), active, upstream(theirs.Version))
 		switch {
 		case own.Package != "" && theirs.Package != "":
-			if s.release(own) != s.release(theirs) && !slices.Contains(packages, clause) {
+			if s.significantVersion(own) != s.significantVersion(theirs) && !slices.Contains(packages, clause) {
 				packages = append(packages, clause)
 			}
 		case own.Architecture == theirs.Architecture && own.Checksum != theirs.Checksum:
@@ -143,9 +143,9 @@ func upstream(version string) string {
 	return strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789."))
 }
 
-// release returns the part of a version that must be alike, usually major.minor: security updates reach two machines
+// significantVersion returns the part of a version that must be alike, usually major.minor: security updates reach two machines
 // hours apart, and must not raise an alarm. For the package of an unknown unit it is the whole upstream version.
-func (s Server) release(p Program) string {
+func (s Server) significantVersion(p Program) string {
 	numbers := strings.Split(upstream(p.Version), ".")
 	switch {
 	case p.Path == s.unit.File: // keep the whole version
@@ -161,14 +161,14 @@ func (s Server) release(p Program) string {
 // of its own, and the names of PHP's packages and files change with each release.
 func (s Server) sitePrograms() (all []Program) {
 	php := cmp.Or(s.Params["php"], "/usr/bin/php")
-	if s.stat(php) != nil {
+	if s.statPrerequisite(php) != nil {
 		target, _ := filepath.EvalSymlinks(php) // on Debian, php8.2
 		if version := upstream(strings.TrimPrefix(filepath.Base(target), "php")); version != "" {
 			all = append(all, Program{Path: php, Package: "PHP", Version: version})
 		}
 	}
 	file := filepath.Join(cmp.Or(s.Params["docroot"], "/usr/share/wordpress"), "wp-includes/version.php")
-	if s.Agent.Type != "wordpress" || s.stat(file) == nil {
+	if s.Agent.Type != "wordpress" || s.statPrerequisite(file) == nil {
 		return all
 	}
 	text, _ := nofollow.ReadFile(file) // the agent's validation reports an error

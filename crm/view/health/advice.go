@@ -35,8 +35,8 @@ func (c *finder) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 }
 
 // adviseOnStandby names the nodes that could end an outage if they were not in standby.
-func (o schedule) adviseOnStandby(p *problem.Problem, r *status.Resource) {
-	nodes := o.InStandby(r.Index)
+func (sched schedule) adviseOnStandby(p *problem.Problem, r *status.Resource) {
+	nodes := sched.InStandby(r.Index)
 	if nodes == nil {
 		return
 	}

@@ -43,8 +43,8 @@ func (c *finder) expiresSoon(f status.Failure) bool {
 	return counted && timeout > 0 && timeout <= briefBan
 }
 
-// allowForExpiry softens p if all bans expire soon: p becomes intermittent and, unless the failure keeps recurring, recovering.
-func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
+// softenIfBansExpire softens p if all bans expire soon: p becomes intermittent and, unless the failure keeps recurring, recovering.
+func (c *finder) softenIfBansExpire(p *problem.Problem, bans []status.Failure) {
 	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f) })
 	if len(bans) == 0 || lasting {
 		return
@@ -59,7 +59,7 @@ func (c *finder) allowForExpiry(p *problem.Problem, bans []status.Failure) {
 func (c *finder) runsAgain(f status.Failure) bool {
 	return slices.ContainsFunc(c.s.Nodes[f.Node].Active, func(id status.ResID) bool {
 		r := &c.s.Resources[id]
-		return r.BaseID == c.s.Resources[f.Res].BaseID && c.serving(r)
+		return r.BaseID == c.s.Resources[f.Res].BaseID && c.isServing(r)
 	})
 }
 
@@ -116,7 +116,7 @@ func (c *finder) describeBans(bans []status.Failure) string {
 
 // addRetryAdvice adds to a problem whether and when the cluster will try again after these failures.
 func (c *finder) addRetryAdvice(p *problem.Problem, failed []status.Failure) {
-	p.Fix = cleanup(p.Subject)
+	p.Fix = cleanupFix(p.Subject)
 	next := earlier(c.nextRetry(failed), c.firstExpiry(failed))
 	if next.IsZero() {
 		p.Cause = sentences(p.Cause, "The cluster will not retry until the failures are cleaned up")

@@ -15,32 +15,32 @@ import (
 
 // findFailedServerChecks must run before findOutages, because it gives the better reason why an address is down.
 func (c *finder) findFailedServerChecks() {
-	for _, k := range c.serverChecks {
-		if !slices.ContainsFunc(c.primitive(k.Placed[0]).instances, c.shouldRun) {
+	for _, check := range c.serverChecks {
+		if !slices.ContainsFunc(c.primitive(check.Placed[0]).instances, c.shouldRun) {
 			continue
 		}
-		if k.Primary {
-			c.judgePrimaryCheck(k)
+		if check.Primary {
+			c.judgePrimaryCheck(check)
 		} else {
-			c.judgeOrdinaryCheck(k)
+			c.judgeOrdinaryCheck(check)
 		}
 	}
 }
 
 // isServerCheck reports whether a primitive is such a check. Its monitor's warnings are then reported only by this file.
 func (c *finder) isServerCheck(v *primitive) bool {
-	return !c.cutOff && slices.ContainsFunc(c.serverChecks, func(k catalog.Check) bool { return k.Resource.BaseID == v.name })
+	return !c.cutOff && slices.ContainsFunc(c.serverChecks, func(check catalog.Check) bool { return check.Resource.BaseID == v.name })
 }
 
 // judgePrimaryCheck reports a check that should pass on exactly one node, the primary, but passes on several or on none.
-func (c *finder) judgePrimaryCheck(k catalog.Check) {
-	passing, failing := k.Nodes(resources.Passing), k.Nodes(resources.Failing)
-	name := k.Placed[0] // the address that follows the check
+func (c *finder) judgePrimaryCheck(check catalog.Check) {
+	passing, failing := check.Nodes(resources.Passing), check.Nodes(resources.Failing)
+	name := check.Placed[0] // the address that follows the check
 	switch {
 	case len(passing) > 1:
 		c.add(problem.Problem{
 			Kind: problem.Primaries, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Resources: slices.Clone(k.Placed), Nodes: passing,
+			Resources: slices.Clone(check.Placed), Nodes: passing,
 			Summary: c.index.Title(name) + " follows a primary, but its check passes on " + listNames(passing),
 			Cause:   "The address stays where it is for as long as the check passes there",
 			Remedy:  "Make sure that only one server is the primary, and that the check fails on the others.",
@@ -52,7 +52,7 @@ func (c *finder) judgePrimaryCheck(k catalog.Check) {
 		}
 		c.add(problem.Problem{
 			Kind: problem.NoPrimary, Subject: name, Severity: problem.Critical, Handling: handling,
-			Resources: slices.Clone(k.Placed), Nodes: failing,
+			Resources: slices.Clone(check.Placed), Nodes: failing,
 			Summary: c.index.Title(name) + " has no primary to follow: its check passes on no node",
 			Cause: sentences("The check fails on "+listNames(failing), c.uncheckedPrimary(),
 				"The cluster does not choose the primary"),
@@ -72,22 +72,22 @@ func (c *finder) uncheckedPrimary() string {
 }
 
 // judgeOrdinaryCheck reports the nodes on which a check fails. That is critical if it passes nowhere.
-func (c *finder) judgeOrdinaryCheck(k catalog.Check) {
-	faulty := k.Nodes(resources.Failing, resources.Silent)
+func (c *finder) judgeOrdinaryCheck(check catalog.Check) {
+	faulty := check.Nodes(resources.Failing, resources.Silent)
 	if faulty == nil {
 		return
 	}
-	name := k.Placed[0]
-	_, answers, _ := c.monitorWarnings(c.primitive(k.Resource.BaseID), func(command.Operation) bool { return true })
+	name := check.Placed[0]
+	_, answers, _ := c.monitorWarnings(c.primitive(check.Resource.BaseID), func(command.Operation) bool { return true })
 	p := problem.Problem{
 		Kind: problem.NotReady, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Resources: slices.Clone(k.Placed), Nodes: faulty, ActOn: soleName(faulty), Cause: sentences(answers...),
+		Resources: slices.Clone(check.Placed), Nodes: faulty, ActOn: soleName(faulty), Cause: sentences(answers...),
 		Summary: "The server behind " + c.index.Title(name) + " fails its check on " + listNames(faulty),
 		Remedy:  "Repair or start the server there; the cluster only checks it.",
 	}
 	switch {
-	case k.Nodes(resources.Passing) != nil: // it passes on another node, so this stays a warning
-	case k.Nodes(resources.Silent) != nil: // the check gets no answer, as opposed to a negative one
+	case check.Nodes(resources.Passing) != nil: // it passes on another node, so this stays a warning
+	case check.Nodes(resources.Silent) != nil: // the check gets no answer, as opposed to a negative one
 		p.Kind, p.Severity = problem.Busy, problem.Critical
 		p.Summary = "The server behind " + c.index.Title(name) + " answers its check on no node"
 		p.Cause = sentences(p.Cause, "A silent server may only be busy, so it keeps the address")

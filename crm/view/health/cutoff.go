@@ -37,16 +37,16 @@ func (c *finder) findWhileCutOff() {
 
 // findLocalOutages reports the resources that are down here because they have failed, not because the node is cut off.
 func (c *finder) findLocalOutages() {
-	for _, v := range c.missing() {
-		failed := c.failuresOf(v.name)
+	for _, prim := range c.unservedPrimitives() {
+		failed := c.failuresOf(prim.name)
 		bans := c.bans(failed)
 		failing := bans != nil || c.unrecovered(failed)
-		if !failing || c.hasCriticalProblem(v.name) || v.instances[0].FenceDevice {
+		if !failing || c.hasCriticalProblem(prim.name) || prim.instances[0].FenceDevice {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = c.titleOf(v) + " is down on " + listNames(p.Nodes) + ": " + whatFailed(failed[0])
+		p := problem.Problem{Kind: problem.Down, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanupFix(prim.name), Remedy: fixAndClean}
+		p.Summary = c.titleOf(prim) + " is down on " + listNames(p.Nodes) + ": " + whatFailed(failed[0])
 		switch {
 		case !c.waitsForPeer(): // nothing is tried without quorum
 		case bans != nil:
@@ -64,12 +64,12 @@ func (c *finder) addDependents() {
 		return
 	}
 	dependents := division.Read(c.ev.View).Dependents
-	missing := c.missing()
+	missing := c.unservedPrimitives()
 	for i, p := range c.found {
 		affected := dependents.From(division.IDs{p.Subject: true})
-		for _, v := range missing {
-			if affected[v.name] && !c.hasCriticalProblem(v.name) {
-				c.addAffected(i, v.name)
+		for _, prim := range missing {
+			if affected[prim.name] && !c.hasCriticalProblem(prim.name) {
+				c.addAffected(i, prim.name)
 			}
 		}
 	}
@@ -98,11 +98,11 @@ func (c *finder) addNoQuorum() {
 		why = "Quorum is lost: there is no majority, because " + namesWithVerb(c.Silent, "does", "do") + " not answer"
 	}
 	var runs []string
-	for _, v := range c.primitives {
-		if slices.Contains(c.servingNodes(v), c.Node) {
-			runs = append(runs, v.name)
-		} else if slices.ContainsFunc(v.instances, c.shouldRun) {
-			p.Resources = append(p.Resources, v.name)
+	for _, prim := range c.primitives {
+		if slices.Contains(c.servingNodes(prim), c.Node) {
+			runs = append(runs, prim.name)
+		} else if slices.ContainsFunc(prim.instances, c.shouldRun) {
+			p.Resources = append(p.Resources, prim.name)
 		}
 	}
 	here := c.Node + " has stopped everything, and will not start anything"
@@ -128,16 +128,16 @@ func (c *finder) addNoQuorum() {
 func (c *finder) addPairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: r.Peer + " is not responding", Cause: r.Sentence(), Nodes: []string{r.Node, r.Peer}, Fix: confirm(r.Peer)}
+		Summary: r.Peer + " is not responding", Cause: r.Sentence(), Nodes: []string{r.Node, r.Peer}, Fix: confirmFix(r.Peer)}
 	if r.Facts.Contact == pair.InTouch || r.PeerAnswers {
 		p.Summary = r.Peer + " responds, but the pair is still apart"
 		p.Fix = problem.Fix{}
 	}
-	for _, v := range c.primitives {
-		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].FenceDevice
-		served := c.servesOn(v, r.Node) || c.reportedServing(v) || c.keptByPeer(v)
-		if needed && !served && !c.hasCriticalProblem(v.name) {
-			p.Resources = append(p.Resources, v.name)
+	for _, prim := range c.primitives {
+		needed := slices.ContainsFunc(prim.instances, c.shouldRun) && !prim.instances[0].FenceDevice
+		served := c.servesOn(prim, r.Node) || c.reportedServing(prim) || c.keptByPeer(prim)
+		if needed && !served && !c.hasCriticalProblem(prim.name) {
+			p.Resources = append(p.Resources, prim.name)
 		}
 	}
 	if p.Resources != nil {
@@ -173,9 +173,9 @@ func (c *finder) addPairWaits() {
 }
 
 // keptByPeer reports whether the peer's heartbeats show that it still runs a service, although the pair is apart.
-func (c *finder) keptByPeer(v *primitive) bool {
+func (c *finder) keptByPeer(prim *primitive) bool {
 	_, answered := c.Serving[c.Pair.Peer] // a direct answer from the peer is better evidence
-	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })
+	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(prim, func(node string) bool { return node == c.Pair.Peer })
 }
 
 // takingOver reports whether this node is still taking over its peer's resources. It simulates whether any actions remain.
@@ -190,8 +190,8 @@ func (c *finder) takingOver() bool {
 }
 
 // servesOn reports whether a node provides a resource: it runs an instance, which is promoted if the clone is promotable.
-func (c *finder) servesOn(v *primitive, node string) bool {
-	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
-		return c.serving(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)
+func (c *finder) servesOn(prim *primitive, node string) bool {
+	return slices.ContainsFunc(prim.instances, func(r *status.Resource) bool {
+		return c.isServing(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)
 	})
 }

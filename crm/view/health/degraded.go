@@ -14,36 +14,36 @@ import (
 
 // findDegraded reports the resources whose monitor answers "degraded", and promotable clones whose replica has yet to start.
 func (c *finder) findDegraded() {
-	for _, v := range c.primitives {
-		if c.servesNobody(v) || c.isServerCheck(v) {
+	for _, prim := range c.primitives {
+		if c.servesNobody(prim) || c.isServerCheck(prim) {
 			continue
 		}
-		nodes, reasons, needsPerson := c.monitorWarnings(v, withImpact("", resources.ImpactOutage))
-		starting, awaited := c.missingReplicas(v)
+		nodes, reasons, needsPerson := c.monitorWarnings(prim, withImpact("", resources.ImpactOutage))
+		starting, awaited := c.missingReplicas(prim)
 		if nodes == nil && starting == nil {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+listNames(nodes)), Nodes: nodes,
-			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the cause; %s shows what led to it."}
+		p := problem.Problem{Kind: problem.Degraded, Subject: prim.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{prim.name},
+			Summary: cmp.Or(c.fullDisk(prim), c.titleOf(prim)+" is degraded on "+listNames(nodes)), Nodes: nodes,
+			Command: "crm history events --resource " + prim.name, Remedy: "If this warning does not clear by itself, fix the cause; %s shows what led to it."}
 		// A primary that runs alone is degraded because it has no replica. The cases below say why the replica is missing.
-		alone := c.replicated(v) && len(c.servingNodes(v)) == 1
-		failed, hasFailed := c.lookup(problem.Failed, v.name)
+		alone := c.isPromotable(prim) && len(c.servingNodes(prim)) == 1
+		failed, hasFailed := c.foundProblem(problem.Failed, prim.name)
 		failed.Nodes = slices.DeleteFunc(slices.Clone(failed.Nodes), func(n string) bool { return slices.Contains(nodes, n) })
-		offline, isOffline := c.lookup(problem.NodeOffline, awaited...)
-		inStandby := c.stoppedByStandby(v)
+		offline, isOffline := c.foundProblem(problem.NodeOffline, awaited...)
+		inStandby := c.stoppedByStandby(prim)
 		why := ""
 		switch {
 		case starting != nil && (nodes == nil || alone):
-			p.Summary = c.titleOf(v) + " has not started on " + listNames(starting) + " yet"
+			p.Summary = c.titleOf(prim) + " has not started on " + listNames(starting) + " yet"
 			p.Nodes = append(nodes, starting...)
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		case alone && hasFailed && len(failed.Nodes) > 0:
-			why = "There is no replica, because " + v.name + " has failed on " + listNames(failed.Nodes)
+			why = "There is no replica, because " + prim.name + " has failed on " + listNames(failed.Nodes)
 			p.Handling = failed.Handling
-			p.Fix, p.ActOn = cleanup(v.name), soleName(failed.Nodes)
+			p.Fix, p.ActOn = cleanupFix(prim.name), soleName(failed.Nodes)
 			p.Remedy = "Fix the cause on " + listNames(failed.Nodes) + ", then run %s."
-			c.adviseRebuild(&p, c.bans(c.failuresOf(v.name)))
+			c.adviseRebuild(&p, c.bans(c.failuresOf(prim.name)))
 		case alone && isOffline:
 			why = "There is no replica, because " + namesWithVerb(awaited, "is", "are") + " offline"
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+listNames(awaited)+" back."
@@ -62,13 +62,13 @@ func (c *finder) findDegraded() {
 }
 
 // stoppedByStandby returns the nodes in standby on which a primitive was stopped.
-func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
+func (c *finder) stoppedByStandby(prim *primitive) (nodes []string) {
 	for i := range c.s.Nodes {
 		node := &c.s.Nodes[i]
 		if !node.Standby || node.Pending {
 			continue
 		}
-		for op := range command.ReadRecord(node.State).History(v.name).Operations() {
+		for op := range command.ReadRecord(node.State).History(prim.name).Operations() {
 			if op.Action() == resources.ActionStop {
 				nodes = append(nodes, node.Name)
 				break
@@ -80,10 +80,10 @@ func (c *finder) stoppedByStandby(v *primitive) (nodes []string) {
 
 // monitorWarnings collects the "degraded" results of v's monitors for which matches is true. It returns their nodes, their
 // reasons (such as "On a: ..."), and whether one of them needs a person because waiting will not help.
-func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
+func (c *finder) monitorWarnings(prim *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
 	nodesByReason := map[string][]string{}
-	for _, r := range v.instances {
-		if !c.serving(r) {
+	for _, r := range prim.instances {
+		if !c.isServing(r) {
 			continue
 		}
 		node := &c.s.Nodes[r.Active[0]]
@@ -105,32 +105,32 @@ func (c *finder) monitorWarnings(v *primitive, matches func(command.Operation) b
 	return nodes, reasons, needsPerson
 }
 
-// replicated reports whether a primitive is in a promotable clone.
-func (c *finder) replicated(v *primitive) bool {
-	return c.s.Resources[c.s.Top(v.instances[0].Index)].Promotable
+// isPromotable reports whether a primitive is in a promotable clone.
+func (c *finder) isPromotable(prim *primitive) bool {
+	return c.s.Resources[c.s.Top(prim.instances[0].Index)].Promotable
 }
 
 // missingReplicas returns the nodes on which stopped instances of a promotable clone are about to start, and the
 // offline nodes that the other instances wait for. It returns nothing for a primitive with a critical problem.
-func (c *finder) missingReplicas(v *primitive) (starting, awaited []string) {
-	if c.cutOff || !c.replicated(v) || c.hasCriticalProblem(v.name) {
+func (c *finder) missingReplicas(prim *primitive) (starting, awaited []string) {
+	if c.cutOff || !c.isPromotable(prim) || c.hasCriticalProblem(prim.name) {
 		return nil, nil
 	}
-	for _, r := range v.instances {
-		if !c.shouldRun(r) || c.serving(r) || r.Failed {
+	for _, r := range prim.instances {
+		if !c.shouldRun(r) || c.isServing(r) || r.Failed {
 			continue
 		}
-		if o := c.schedule(); o.targets[r.Index] != status.NoNode {
-			starting = append(starting, c.s.NameOf(o.targets[r.Index]))
+		if sched := c.schedule(); sched.targets[r.Index] != status.NoNode {
+			starting = append(starting, c.s.NameOf(sched.targets[r.Index]))
 		} else if awaited == nil {
-			awaited = o.Awaits(r.Index)
+			awaited = sched.Awaits(r.Index)
 		}
 	}
 	return sortedNodes(starting), awaited
 }
 
-// lookup returns the first problem of a kind that was found about one of the subjects.
-func (c *finder) lookup(kind problem.Kind, subjects ...string) (problem.Problem, bool) {
+// foundProblem returns the first problem of a kind that was found about one of the subjects.
+func (c *finder) foundProblem(kind problem.Kind, subjects ...string) (problem.Problem, bool) {
 	for _, p := range c.found {
 		if p.Kind == kind && slices.Contains(subjects, p.Subject) {
 			return p, true

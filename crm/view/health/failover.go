@@ -36,7 +36,7 @@ func (c *finder) findBlockedFailovers() {
 		if cause.Node != "" {
 			p.Nodes = []string{cause.Node}
 		}
-		c.allowForExpiry(&p, c.briefBans(cause))
+		c.softenIfBansExpire(&p, c.briefBans(cause))
 		c.add(p)
 	}
 }
@@ -108,7 +108,7 @@ func (c *finder) briefBans(cause forecast.Cause) (bans []status.Failure) {
 func (c *finder) hasRecentOperation() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		for h := range r.Histories() {
-			if c.recent(h.Last().Changed(), scoreGracePeriod) {
+			if c.isRecent(h.Last().Changed(), scoreGracePeriod) {
 				return true
 			}
 		}

@@ -19,7 +19,7 @@ import (
 
 const fixAndClean = "Fix the cause, then run %s."
 
-func cleanup(resource string) problem.Fix {
+func cleanupFix(resource string) problem.Fix {
 	return problem.Fix{Action: problem.Cleanup, Target: resource}
 }
 
@@ -33,23 +33,23 @@ func markRecovering(p *problem.Problem) {
 
 // findBlocked reports the resources that the cluster cannot recover: they have failed, or are active on several nodes.
 func (c *finder) findBlocked() {
-	for _, v := range c.primitives {
-		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool {
+	for _, prim := range c.primitives {
+		i := slices.IndexFunc(prim.instances, func(r *status.Resource) bool {
 			current := !c.cutOff || slices.ContainsFunc(r.Active, c.isCurrent) // ignore outdated data about other nodes
 			return current && r.Blocked && (r.Failed || len(r.Active) > 1)
 		})
 		if i < 0 {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Fix: cleanup(v.name), Cause: c.describeAll(c.failuresOf(v.name))}
-		for _, n := range v.instances[i].Active {
+		p := problem.Problem{Kind: problem.Blocked, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Fix: cleanupFix(prim.name), Cause: c.describeAll(c.failuresOf(prim.name))}
+		for _, n := range prim.instances[i].Active {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
-		p.Summary = c.titleOf(v) + " is blocked on " + listNames(p.Nodes)
-		name := c.index.UnitOrID(v.name)
+		p.Summary = c.titleOf(prim) + " is blocked on " + listNames(p.Nodes)
+		name := c.index.UnitOrID(prim.name)
 		effect := name + " may still be active on " + listNames(p.Nodes) + ", so the cluster does not start it elsewhere"
-		if promoted := c.mayBePromoted(v.name, p.Nodes); promoted != nil {
+		if promoted := c.mayBePromoted(prim.name, p.Nodes); promoted != nil {
 			effect = name + " may still be promoted on " + listNames(promoted) + ", so the cluster promotes no other instance"
 		}
 		p.Cause = sentences(cmp.Or(p.Cause, name+" was found active on more than one node"), effect)
@@ -65,9 +65,9 @@ func (c *finder) findUnstoppedOrphans() {
 		return
 	}
 	var names []string
-	for _, v := range c.primitives {
-		if !slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return !r.Orphan || !r.Managed }) {
-			names = append(names, v.name)
+	for _, prim := range c.primitives {
+		if !slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return !r.Orphan || !r.Managed }) {
+			names = append(names, prim.name)
 		}
 	}
 	if names != nil {
@@ -86,20 +86,20 @@ const (
 
 // findRestartLoops reports the resources that fail again after every recovery, even if they happen to run right now.
 func (c *finder) findRestartLoops() {
-	for _, v := range c.primitives {
-		failed := c.failuresOf(v.name)
+	for _, prim := range c.primitives {
+		failed := c.failuresOf(prim.name)
 		count, last := c.failCount(failed)
-		often := count >= loopCount && c.recent(last, loopWindow)
-		if !often || c.hasCriticalProblem(v.name) || !slices.ContainsFunc(v.instances, c.shouldRun) {
+		often := count >= loopCount && c.isRecent(last, loopWindow)
+		if !often || c.hasCriticalProblem(prim.name) || !slices.ContainsFunc(prim.instances, c.shouldRun) {
 			continue
 		}
 		onlyMonitors := !slices.ContainsFunc(failed, func(f status.Failure) bool { return command.ReadOperation(f.Op).Interval() == 0 })
 		if onlyMonitors && c.recentFailures(failed) < recurringCount { // the count has grown over a long time
 			continue
 		}
-		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
-			Summary: c.titleOf(v) + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", c.index.UnitOrID(v.name), count)),
-			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Fix: cleanup(v.name), Remedy: fixAndClean})
+		c.add(problem.Problem{Kind: problem.Down, Subject: prim.name, Severity: problem.Critical, Handling: problem.Retrying,
+			Summary: c.titleOf(prim) + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", c.index.UnitOrID(prim.name), count)),
+			Resources: []string{prim.name}, Nodes: c.nodesOf(failed), Fix: cleanupFix(prim.name), Remedy: fixAndClean})
 	}
 }
 
@@ -122,47 +122,47 @@ func (c *finder) failCount(failed []status.Failure) (count int32, last time.Time
 
 // findFailures reports the failures that still have an effect or keep recurring, unless an outage already names them.
 func (c *finder) findFailures() {
-	for _, v := range c.primitives {
-		failed := slices.DeleteFunc(c.failuresOf(v.name), func(f status.Failure) bool { return c.s.Nodes[f.Node].Unclean })
-		if len(failed) == 0 || c.causesOutage(v.name) {
+	for _, prim := range c.primitives {
+		failed := slices.DeleteFunc(c.failuresOf(prim.name), func(f status.Failure) bool { return c.s.Nodes[f.Node].Unclean })
+		if len(failed) == 0 || c.causesOutage(prim.name) {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
-		wanted := slices.ContainsFunc(v.instances, c.shouldRun)
-		action, failedAttempts := c.failedTakeover(v, failed)
+		p := problem.Problem{Kind: problem.Failed, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanupFix(prim.name), Remedy: fixAndClean}
+		p.Summary = c.titleOf(prim) + " has failed on " + listNames(p.Nodes)
+		mustRun := slices.ContainsFunc(prim.instances, c.shouldRun)
+		action, failedAttempts := c.failedTakeover(prim, failed)
 		switch bans := c.bans(failed); { // bans are the failures that keep the resource off their node
 		case !c.nextRetry(bans).IsZero(): // banned, but the cluster will try again
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes)
+			p.Summary = c.titleOf(prim) + " has failed on " + listNames(p.Nodes)
 			c.addRetryAdvice(&p, bans)
 		case bans != nil:
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = c.titleOf(v) + " has failed on " + listNames(p.Nodes) + " and cannot run there"
+			p.Summary = c.titleOf(prim) + " has failed on " + listNames(p.Nodes) + " and cannot run there"
 			p.Cause = sentences(p.Cause, c.describeBans(bans))
-			c.allowForExpiry(&p, bans)
+			c.softenIfBansExpire(&p, bans)
 			if c.adviseRebuild(&p, bans) {
 				p.Cause = c.describeAll(bans)
 			}
 		case c.recentFailures(failed) >= recurringCount:
-			p.Summary = c.titleOf(v) + " keeps failing on " + listNames(p.Nodes)
-			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", c.index.UnitOrID(v.name), c.recentFailures(failed)))
+			p.Summary = c.titleOf(prim) + " keeps failing on " + listNames(p.Nodes)
+			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", c.index.UnitOrID(prim.name), c.recentFailures(failed)))
 		case failedAttempts != nil: // not banned, but a failover to that node would probably fail again
 			p.Nodes = c.nodesOf(failedAttempts)
-			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, listNames(p.Nodes))
-			c.allowForExpiry(&p, failedAttempts)
+			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(prim), action, listNames(p.Nodes))
+			c.softenIfBansExpire(&p, failedAttempts)
 		case !c.unrecovered(failed): // the failure has healed
 			continue
-		case wanted: // the cluster is about to restart it
+		case mustRun: // the cluster is about to restart it
 			markRecovering(&p)
 		}
-		if !wanted && c.servingNodes(v) == nil { // an administrator has stopped or unmanaged it since it failed
+		if !mustRun && c.servingNodes(prim) == nil { // an administrator has stopped or unmanaged it since it failed
 			p.Kind = problem.Down
 			p.Handling = problem.Deliberate
-			p.Cause = sentences(p.Cause, c.index.UnitOrID(v.name)+" is stopped or unmanaged, so the cluster does not recover it")
-			if r := v.instances[0]; disabled(r) {
-				p.Summary = c.titleOf(v) + " is down: it was disabled after it had failed on " + listNames(p.Nodes)
+			p.Cause = sentences(p.Cause, c.index.UnitOrID(prim.name)+" is stopped or unmanaged, so the cluster does not recover it")
+			if r := prim.instances[0]; disabled(r) {
+				p.Summary = c.titleOf(prim) + " is down: it was disabled after it had failed on " + listNames(p.Nodes)
 				p.Remedy = sentences(p.Remedy, `To start it again, run "crm resource start `+c.outermostDisabled(r)+`"`)
 			}
 		}

@@ -132,15 +132,15 @@ func (c *finder) isCurrent(n status.NodeID) bool {
 	return !c.cutOff || c.Node == "" || c.s.NameOf(n) == c.Node
 }
 
-// recent reports whether t is less than span ago. A time that a wrong clock has put far in the future is not recent.
-func (c *finder) recent(t time.Time, span time.Duration) bool {
+// isRecent reports whether t is less than span ago. A time that a wrong clock has put far in the future is not recent.
+func (c *finder) isRecent(t time.Time, span time.Duration) bool {
 	age := c.Now.Sub(t)
 	return age < span && age >= -status.ClockTolerance
 }
 
 // add completes a problem and records it. The problem's command, or that of its fix, replaces %s in the remedy.
 func (c *finder) add(p problem.Problem) {
-	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon refuses to confirm that a running node is off
+	if p.Fix.Action == problem.Confirm && c.daemonAnswers(p.Fix.Target) { // the daemon refuses to confirm that a running node is off
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
 		p.Fix = problem.Fix{}
 	}

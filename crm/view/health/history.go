@@ -59,13 +59,13 @@ func (c *finder) lastAttemptFailed(f status.Failure, action resources.Action) bo
 
 // failedTakeover returns the failures on nodes where the last start of v has failed or, if there are none, the last promotion. It
 // also returns which of the two actions that is. A start that the cluster is about to retry does not count.
-func (c *finder) failedTakeover(v *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
+func (c *finder) failedTakeover(prim *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
 	var starts, promotions []status.Failure
 	for _, f := range failed {
 		switch {
 		case c.lastAttemptFailed(f, resources.ActionPromote):
 			promotions = append(promotions, f)
-		case c.lastAttemptFailed(f, resources.ActionStart) && !c.schedule().startsDespite(v, []status.Failure{f}):
+		case c.lastAttemptFailed(f, resources.ActionStart) && !c.schedule().startsDespite(prim, []status.Failure{f}):
 			starts = append(starts, f)
 		}
 	}
@@ -93,7 +93,7 @@ func (c *finder) recentFailures(failed []status.Failure) (most int) {
 		switch {
 		case c.Past != nil:
 			most = max(most, c.Past.Failures[c.siteOf(f)])
-		case c.recent(last, FailuresWithin) && count < int32(score.Infinity):
+		case c.isRecent(last, FailuresWithin) && count < int32(score.Infinity):
 			most = max(most, int(count))
 		}
 	}

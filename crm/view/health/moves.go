@@ -47,10 +47,10 @@ func (c *finder) downgradeMoves() {
 
 // describeMove returns "www is moving from a to b" if one node has just stopped the resource and another will start it, else "".
 func (c *finder) describeMove(name string, kind problem.Kind) string {
-	o := c.schedule()
+	sched := c.schedule()
 	for _, r := range c.primitive(name).instances {
-		from, to := c.releasedBy(r), o.targets[r.Index]
-		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
+		from, to := c.releasedBy(r), sched.targets[r.Index]
+		takesOver := kind == problem.Down || sched.plan.Placement.Role[r.Index] == status.RolePromoted
 		switch {
 		case !takesOver, to == status.NoNode:
 		case from != status.NoNode && from != to:
@@ -64,7 +64,7 @@ func (c *finder) describeMove(name string, kind problem.Kind) string {
 
 // justShutDown lists the nodes that have shut down cleanly within moveGracePeriod; "" if none has.
 func (c *finder) justShutDown() string {
-	return listNames(c.nodeNames(func(n *status.Node) bool { return c.recent(c.history().Shutdowns[n.Name], moveGracePeriod) }))
+	return listNames(c.nodeNames(func(n *status.Node) bool { return c.isRecent(c.history().Shutdowns[n.Name], moveGracePeriod) }))
 }
 
 // releasedBy returns the node that has just stopped or demoted a resource on the DC's order.
@@ -73,7 +73,7 @@ func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 	for i := range c.s.Nodes {
 		last := c.lastOperation(r, c.s.Nodes[i].Index)
 		releases := last.Action() == resources.ActionStop || last.Action() == resources.ActionDemote
-		if releases && !last.StoppedByLease() && c.recent(last.Changed(), moveGracePeriod) && last.Changed().After(latest) {
+		if releases && !last.StoppedByLease() && c.isRecent(last.Changed(), moveGracePeriod) && last.Changed().After(latest) {
 			node, latest = c.s.Nodes[i].Index, last.Changed()
 		}
 	}
@@ -83,11 +83,11 @@ func (c *finder) releasedBy(r *status.Resource) status.NodeID {
 // justFailed reports whether a failure or a lost node may have forced the move. It looks back twice as far, as stops take time.
 func (c *finder) justFailed() bool {
 	for r := range command.RecordsIn(c.s.Source) {
-		if c.recent(r.Fenced.At, 2*moveGracePeriod) || !r.Online && !r.Dismissed() {
+		if c.isRecent(r.Fenced.At, 2*moveGracePeriod) || !r.Online && !r.Dismissed() {
 			return true
 		}
 		for h := range r.Histories() {
-			if c.recent(h.LastFailure().Changed(), 2*moveGracePeriod) {
+			if c.isRecent(h.LastFailure().Changed(), 2*moveGracePeriod) {
 				return true
 			}
 		}

@@ -38,21 +38,21 @@ func (c *finder) schedule() schedule {
 
 // findOutages adds one problem for each root cause. It begins with the primitives that have the most failures.
 func (c *finder) findOutages() {
-	missing := slices.DeleteFunc(c.missing(), func(v *primitive) bool { return c.hasCriticalProblem(v.name) })
+	missing := slices.DeleteFunc(c.unservedPrimitives(), func(prim *primitive) bool { return c.hasCriticalProblem(prim.name) })
 	unpromoted := c.clonesWithoutPrimary()
 	if len(missing) == 0 && len(unpromoted) == 0 {
 		return
 	}
-	o, first := c.schedule(), len(c.found)
+	sched, first := c.schedule(), len(c.found)
 	for _, clone := range unpromoted {
-		o.addNoPrimary(clone)
+		sched.addNoPrimary(clone)
 	}
 	slices.SortStableFunc(missing, func(a, b *primitive) int { return len(c.failuresOf(b.name)) - len(c.failuresOf(a.name)) })
-	for i, v := range missing {
+	for i, prim := range missing {
 		if i >= maxExplained && len(c.found) > first {
-			c.addAffected(first, v.name)
-		} else if !c.hasCriticalProblem(v.name) {
-			o.findOutage(v)
+			c.addAffected(first, prim.name)
+		} else if !c.hasCriticalProblem(prim.name) {
+			sched.findOutage(prim)
 		}
 	}
 	c.nameDependents()
@@ -100,94 +100,94 @@ func (c *finder) addAffected(at int, name string) {
 
 // findOutage reports why a primitive does not run. It follows the dependencies to the root cause r: if a web server
 // waits for a failed file system, r is the file system. If r has a problem already, v only joins that.
-func (o schedule) findOutage(v *primitive) {
-	r := o.representative(v)
-	starts := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] != status.NoNode })
+func (sched schedule) findOutage(prim *primitive) {
+	r := sched.representative(prim)
+	starts := slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return sched.targets[r.Index] != status.NoNode })
 	if !starts {
-		r = &o.s.Resources[o.First(r.Index)]
+		r = &sched.s.Resources[sched.First(r.Index)]
 	}
-	failed, whole := o.failuresOf(r.BaseID), r
-	r = o.leaves(r)[0] // the root cause may be a whole group or clone: name its first primitive
-	isPlaced := o.plan.Placement.Node[whole.Index] != status.NoNode
-	needsFencingFirst := r.NeedsFencing && o.s.Options.Fencing && !r.IsActive()
+	failed, rootCause := sched.failuresOf(r.BaseID), r
+	r = sched.leaves(r)[0] // the root cause may be a whole group or clone: name its first primitive
+	isPlaced := sched.plan.Placement.Node[rootCause.Index] != status.NoNode
+	needsFencingFirst := r.NeedsFencing && sched.s.Options.Fencing && !r.IsActive()
 	awaitsFencing := isPlaced && !r.StartPending && (failed == nil || needsFencingFirst)
 	sameCause := func(p problem.Problem) bool {
-		isAboutRoot := p.Subject == whole.BaseID && p.Kind != problem.NodeOffline
+		isAboutRoot := p.Subject == rootCause.BaseID && p.Kind != problem.NodeOffline
 		listsRoot := p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
 		return p.Kind == problem.Unfenced && awaitsFencing || isAboutRoot || listsRoot
 	}
-	if at := slices.IndexFunc(o.found, sameCause); at >= 0 {
-		o.addAffected(at, v.name)
+	if at := slices.IndexFunc(sched.found, sameCause); at >= 0 {
+		sched.addAffected(at, prim.name)
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: o.index.Title(r.BaseID) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Summary: sched.index.Title(r.BaseID) + " is down", Resources: []string{r.BaseID}, Nodes: sched.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
-	switch bans := o.bans(failed); {
-	case starts && o.startsDespite(v, bans): // a retry: keep the same problem open between attempts
-		p.Summary += ": " + o.summarize(bans)
-		p.Cause = o.describeAll(failed)
-		o.addRetryAdvice(&p, bans)
+	switch bans := sched.bans(failed); {
+	case starts && sched.startsDespite(prim, bans): // a retry: keep the same problem open between attempts
+		p.Summary += ": " + sched.summarize(bans)
+		p.Cause = sched.describeAll(failed)
+		sched.addRetryAdvice(&p, bans)
 	case starts:
 		markRecovering(&p)
 		p.Summary += ", and is being started"
-		p.Cause = o.describeAll(failed)
-	case o.LacksTicket(r.Index): // stopped on purpose: this site does not hold the resource's ticket
+		p.Cause = sched.describeAll(failed)
+	case sched.LacksTicket(r.Index): // stopped on purpose: this site does not hold the resource's ticket
 		return
-	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
-		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, o.index.Title(r.BaseID)+" was stopped, and other resources depend on it"
-		p.Fix = problem.Fix{Action: problem.Start, Target: o.outermostDisabled(r)}
+	case sched.s.IsDisabled(r.Index) && r.BaseID != prim.name:
+		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, sched.index.Title(r.BaseID)+" was stopped, and other resources depend on it"
+		p.Fix = problem.Fix{Action: problem.Start, Target: sched.outermostDisabled(r)}
 		p.Remedy = "%s starts them all."
-	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
+	case r.FenceDevice && failed == nil && sched.Awaits(r.Index) != nil:
 		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
 		p.Summary = r.BaseID + " is not running anywhere"
-		p.Cause = sentences("The device will start again when "+namesWithVerb(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
+		p.Cause = sentences("The device will start again when "+namesWithVerb(sched.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
-		failed = o.explainNoStart(&p, r, failed)
+		failed = sched.explainNoStart(&p, r, failed)
 	}
 	if starts {
-		o.adviseOnLongStart(&p, v)
+		sched.adviseOnLongStart(&p, prim)
 	}
 	if p.Handling == problem.NeedsPerson || p.Handling == problem.Retrying {
-		o.adviseOnStandby(&p, r)
+		sched.adviseOnStandby(&p, r)
 	}
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
 	}
-	at := slices.IndexFunc(o.found, func(q problem.Problem) bool { // merge equal causes, such as "is being started"
+	at := slices.IndexFunc(sched.found, func(q problem.Problem) bool { // merge equal causes, such as "is being started"
 		return failed == nil && q.Kind == p.Kind && q.Cause == p.Cause && q.Severity == p.Severity && p.Handling != problem.Deliberate
 	})
 	if at < 0 {
-		at = len(o.found)
-		o.add(p)
+		at = len(sched.found)
+		sched.add(p)
 	}
-	o.addAffected(at, r.BaseID)
-	o.addAffected(at, v.name)
+	sched.addAffected(at, r.BaseID)
+	sched.addAffected(at, prim.name)
 }
 
 // startsDespite reports whether a service is about to be retried on a node from which it was banned.
-func (o schedule) startsDespite(v *primitive, bans []status.Failure) bool {
+func (sched schedule) startsDespite(prim *primitive, bans []status.Failure) bool {
 	return slices.ContainsFunc(bans, func(f status.Failure) bool {
-		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.targets[r.Index] == f.Node })
+		return slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return sched.targets[r.Index] == f.Node })
 	})
 }
 
 // explainNoStart writes into p why a resource cannot start. It returns the failures if they are the reason, and nil otherwise.
-func (o schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
-	causes, failures := o.Causes(r.Index)
+func (sched schedule) explainNoStart(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
+	causes, failures := sched.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
 	p.Cause = sentence(strings.ReplaceAll(strings.Join(others, "; "), ".; ", "; "))
 	onlyOthers := len(causes) > 0 && len(others) == len(causes) // none of the causes is a failure
-	if o.lacksPreparedNode(p, r) {
+	if sched.explainMissingPreparedNode(p, r) {
 		return nil
 	}
 	if failed == nil || onlyOthers {
 		p.Summary += ": it cannot start on any node"
 		return nil
 	}
-	p.Summary += ": " + o.summarize(failed)
-	p.Cause = sentences(o.describeAll(failed), p.Cause)
-	o.addRetryAdvice(p, o.bans(failed))
+	p.Summary += ": " + sched.summarize(failed)
+	p.Cause = sentences(sched.describeAll(failed), p.Cause)
+	sched.addRetryAdvice(p, sched.bans(failed))
 	return failed
 }
 
@@ -218,7 +218,7 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 			continue
 		}
 		parts := c.leaves(clone)
-		runs := func(r *status.Resource) bool { return c.serving(r) && c.shouldRun(r) && !c.s.IsDisabled(r.Index) }
+		runs := func(r *status.Resource) bool { return c.isServing(r) && c.shouldRun(r) && !c.s.IsDisabled(r.Index) }
 		promotedOrReported := func(r *status.Resource) bool {
 			return r.Role == status.RolePromoted && !r.Failed || c.hasCriticalProblem(r.BaseID)
 		}
@@ -233,23 +233,23 @@ func (c *finder) clonesWithoutPrimary() (clones []*status.Resource) {
 const scoreGracePeriod = 30 * time.Second
 
 // addNoPrimary reports a clone without a promoted instance; as recovering if an instance has just started or will be promoted.
-func (o schedule) addNoPrimary(clone *status.Resource) {
-	parts := o.leaves(clone)
+func (sched schedule) addNoPrimary(clone *status.Resource) {
+	parts := sched.leaves(clone)
 	name := parts[0].BaseID
 	p := problem.Problem{Kind: problem.NoPrimary, Subject: clone.ID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: o.index.Title(clone.ID) + " has no promoted instance", Resources: []string{name},
-		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
+		Summary: sched.index.Title(clone.ID) + " has no promoted instance", Resources: []string{name},
+		Cause:   sentences(sched.describeAll(sched.failuresOf(name)), strings.Join(sched.Unpromoted(clone.Index), "; ")),
 		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
 	maySoonBePromoted := func(r *status.Resource) bool {
-		fresh := r.IsActive() && o.recent(o.lastOperation(r, r.Active[0]).Changed(), scoreGracePeriod)
-		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted
+		fresh := r.IsActive() && sched.isRecent(sched.lastOperation(r, r.Active[0]).Changed(), scoreGracePeriod)
+		return fresh || sched.plan.Placement.Role[r.Index] == status.RolePromoted
 	}
 	if slices.ContainsFunc(parts, maySoonBePromoted) {
 		p.Handling = problem.Recovering
 	}
-	if p.Handling == problem.NeedsPerson && o.bans(o.failuresOf(name)) != nil {
-		p.Fix, p.Remedy = cleanup(name), sentences(fixAndClean, strings.Replace(p.Remedy, "%s", `"`+p.Command+`"`, 1))
+	if p.Handling == problem.NeedsPerson && sched.bans(sched.failuresOf(name)) != nil {
+		p.Fix, p.Remedy = cleanupFix(name), sentences(fixAndClean, strings.Replace(p.Remedy, "%s", `"`+p.Command+`"`, 1))
 	}
-	o.explainWait(&p, clone)
-	o.add(p)
+	sched.explainWait(&p, clone)
+	sched.add(p)
 }

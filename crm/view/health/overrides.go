@@ -10,16 +10,16 @@ import (
 // This file reports temporary settings that an administrator may forget to undo: maintenance, moves and bans.
 
 func (c *finder) findManualOverrides() {
-	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
+	global := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
 	switch {
 	case c.s.Options.Maintenance:
-		held.Summary, held.Cause = "The cluster is in maintenance", "The cluster does not monitor or recover any resources"
-		held.Fix = problem.Fix{Action: problem.EndMaintenance}
-		c.add(held)
+		global.Summary, global.Cause = "The cluster is in maintenance", "The cluster does not monitor or recover any resources"
+		global.Fix = problem.Fix{Action: problem.EndMaintenance}
+		c.add(global)
 	case c.s.Options.StopAll:
-		held.Summary, held.Cause = "All resources are stopped", "The property stop-all-resources is set"
-		held.Command = "crm configure property stop-all-resources=false"
-		c.add(held)
+		global.Summary, global.Cause = "All resources are stopped", "The property stop-all-resources is set"
+		global.Command = "crm configure property stop-all-resources=false"
+		c.add(global)
 	}
 	var moved []string
 	for _, k := range c.s.Config.Constraints {

@@ -67,23 +67,23 @@ func (c *finder) lastOperation(r *status.Resource, n status.NodeID) command.Oper
 
 func disabled(r *status.Resource) bool { return effective.TargetRole(r.Meta) == status.RoleStopped }
 
-// serving reports whether an instance has started and not failed, on an online node about which our data is current.
-func (c *finder) serving(r *status.Resource) bool {
+// isServing reports whether an instance has started and not failed, on an online node about which our data is current.
+func (c *finder) isServing(r *status.Resource) bool {
 	return !r.Failed && r.PendingTask != "start" && r.Role > status.RoleStopped &&
 		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.isCurrent(n) })
 }
 
-// missing returns the primitives that should run, but have no instance that is known to be serving.
-func (c *finder) missing() []*primitive {
+// unservedPrimitives returns the primitives that should run, but have no instance that is known to be serving.
+func (c *finder) unservedPrimitives() []*primitive {
 	return lists.Filter(c.primitives, func(v *primitive) bool {
 		needed := slices.ContainsFunc(v.instances, c.shouldRun) && !v.instances[0].Supplements()
-		return needed && !slices.ContainsFunc(v.instances, c.serving)
+		return needed && !slices.ContainsFunc(v.instances, c.isServing)
 	})
 }
 
 func (c *finder) servingNodes(v *primitive) (nodes []string) {
 	for _, r := range v.instances {
-		if c.serving(r) {
+		if c.isServing(r) {
 			nodes = append(nodes, c.s.NameOf(r.Active[0]))
 		}
 	}

@@ -13,15 +13,15 @@ import (
 // been applied on it. Most remedies are to run the template on another node.
 
 func (c *finder) findTemplateProblems() {
-	for _, v := range c.index.Services {
-		if v.Outdated() {
-			c.add(c.onActiveNode(outdatedSite(v)))
+	for _, service := range c.index.Services {
+		if service.Outdated() {
+			c.add(c.onActiveNode(outdatedSite(service)))
 		}
-		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // the forecast does not report this: it takes the ban as intended
-			c.add(unpreparedStandby(v, soleName(c.unprepared(v))))
+		if service.LacksStandby() && c.isOnline(service.Prepared()[0]) { // the forecast does not report this: it takes the ban as intended
+			c.add(unpreparedStandby(service, soleName(c.unprepared(service))))
 		}
-		for _, node := range v.CannotShare() {
-			c.add(unpreparedFarmNode(v, node))
+		for _, node := range service.CannotShare() {
+			c.add(unpreparedFarmNode(service, node))
 		}
 	}
 }
@@ -32,13 +32,13 @@ func (c *finder) onActiveNode(p problem.Problem) problem.Problem {
 	return p
 }
 
-func outdatedSite(v catalog.Service) problem.Problem {
+func outdatedSite(service catalog.Service) problem.Problem {
 	return problem.Problem{
-		Kind: problem.Outdated, Subject: v.Site.Group(), Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Kind: problem.Outdated, Subject: service.Site.Group(), Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "The web site needs a security update",
 		Cause: "Its web server has the configuration of an earlier release, " +
 			"which lets visitors download PHP source, editor backups and dumps",
-		Command: v.Site.Command("--update"),
+		Command: service.Site.Command("--update"),
 		Remedy:  "Upgrade both machines. Then run %s on the active machine, and on the other.",
 	}
 }
@@ -49,26 +49,28 @@ func (c *finder) isOnline(node string) bool {
 }
 
 // unprepared returns the online nodes on which the template of a service has not been applied.
-func (c *finder) unprepared(v catalog.Service) []string {
-	return c.nodeNames(func(n *status.Node) bool { return n.Online && !isWitness(n) && !slices.Contains(v.Prepared(), n.Name) })
+func (c *finder) unprepared(service catalog.Service) []string {
+	return c.nodeNames(func(n *status.Node) bool {
+		return n.Online && !isWitness(n) && !slices.Contains(service.Prepared(), n.Name)
+	})
 }
 
-// lacksPreparedNode rewrites an outage and returns true if the only machine on which the service's template was applied
+// explainMissingPreparedNode rewrites an outage and returns true if the only machine on which the service's template was applied
 // is offline. The template refuses to run without that machine.
-func (c *finder) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool {
-	v, _ := c.index.Of(r.BaseID)
-	if !v.LacksStandby() || c.isOnline(v.Prepared()[0]) {
+func (c *finder) explainMissingPreparedNode(p *problem.Problem, r *status.Resource) bool {
+	service, _ := c.index.Of(r.BaseID)
+	if !service.LacksStandby() || c.isOnline(service.Prepared()[0]) {
 		return false
 	}
-	lost := v.Prepared()[0]
-	p.Summary = v.Name + " is down: it was set up only on " + lost + ", which is offline"
+	lost := service.Prepared()[0]
+	p.Summary = service.Name + " is down: it was set up only on " + lost + ", which is offline"
 	p.Cause = "The template was never applied on another machine."
 	p.Nodes, p.ActOn, p.Command = []string{lost}, lost, ""
 	p.Remedy = "Bring " + lost + " back."
-	if other := soleName(c.unprepared(v)); other != "" {
-		p.ActOn, p.Command = other, "crm node attribute "+other+" set "+string(v.Site.Attribute())+" prepared"
-		p.Remedy += " If you cannot, and " + other + " has the same software and can reach the storage, run %s to start " + v.Name +
-			` there. Once both machines are up, run "` + v.Site.Command("--apply") + `" on ` + other + "."
+	if other := soleName(c.unprepared(service)); other != "" {
+		p.ActOn, p.Command = other, "crm node attribute "+other+" set "+string(service.Site.Attribute())+" prepared"
+		p.Remedy += " If you cannot, and " + other + " has the same software and can reach the storage, run %s to start " + service.Name +
+			` there. Once both machines are up, run "` + service.Site.Command("--apply") + `" on ` + other + "."
 	}
 	return true
 }
@@ -76,8 +78,8 @@ func (c *finder) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool 
 // describePreparedOnlyOn describes which services of some primitives were set up only on a lost node; "" if none was.
 func (c *finder) describePreparedOnlyOn(lost string, primitives []string) string {
 	names := slices.DeleteFunc(c.index.NamesOf(primitives), func(name string) bool {
-		v, _ := c.index.Find(name)
-		return !v.LacksStandby() || v.Prepared()[0] != lost
+		service, _ := c.index.Find(name)
+		return !service.LacksStandby() || service.Prepared()[0] != lost
 	})
 	if len(names) == 0 {
 		return ""
@@ -85,23 +87,23 @@ func (c *finder) describePreparedOnlyOn(lost string, primitives []string) string
 	return namesWithVerb(names, "was", "were") + " set up only on " + lost + ", and will not start elsewhere even after a confirmation, so bring " + lost + " back if you can"
 }
 
-func unpreparedStandby(v catalog.Service, node string) problem.Problem {
+func unpreparedStandby(service catalog.Service, node string) problem.Problem {
 	return problem.Problem{
-		Kind: problem.NotReady, Subject: v.Site.Key(), Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: v.Name + " has no standby",
+		Kind: problem.NotReady, Subject: service.Site.Key(), Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: service.Name + " has no standby",
 		Cause:   "Only one machine is prepared for it",
-		Command: v.Site.Command("--apply"), ActOn: node,
+		Command: service.Site.Command("--apply"), ActOn: node,
 		Remedy: "Run %s on the other machine.",
 	}
 }
 
-func unpreparedFarmNode(v catalog.Service, node string) problem.Problem {
+func unpreparedFarmNode(service catalog.Service, node string) problem.Problem {
 	return problem.Problem{
 		Kind: problem.NotReady, Subject: string(catalog.ShareRole) + ":" + node,
 		Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{node}, ActOn: node,
 		Summary: node + " is not prepared for the farm",
 		Cause:   "While it is active, no other machine can serve the site",
-		Command: v.Site.Command("--update"),
+		Command: service.Site.Command("--update"),
 		Remedy:  "Run %s on " + node + ".",
 	}
 }

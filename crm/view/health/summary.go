@@ -13,7 +13,7 @@ import (
 
 // HealthyHeadline returns the headline of a cluster that has no problems: "No problems; all services run on a".
 func HealthyHeadline(s *status.Status) string {
-	return "No problems" + newFinder(Facts{Status: s}).allRun()
+	return "No problems" + newFinder(Facts{Status: s}).allRunClause()
 }
 
 // appendAllRun appends "; all services run on a" to the warnings about a lost node or a failure, if that is true.
@@ -21,7 +21,7 @@ func (c *finder) appendAllRun() {
 	if slices.ContainsFunc(c.found, func(p problem.Problem) bool { return p.Severity == problem.Critical }) {
 		return
 	}
-	result := c.allRun()
+	result := c.allRunClause()
 	for i, p := range c.found {
 		if p.Kind == problem.PairWaits || p.Kind == problem.NodeOffline || p.Kind == problem.Failed {
 			c.found[i].Summary += result
@@ -29,9 +29,9 @@ func (c *finder) appendAllRun() {
 	}
 }
 
-// allRun returns the clause "; all services run on a", or "" if that is not certain. It names the nodes of plain clones
+// allRunClause returns the clause "; all services run on a", or "" if that is not certain. It names the nodes of plain clones
 // only if no other resource runs.
-func (c *finder) allRun() string {
+func (c *finder) allRunClause() string {
 	var active, cloned []string
 	what := "all services"
 	farm, isFarm := catalog.FarmOf(c.s)
@@ -44,7 +44,7 @@ func (c *finder) allRun() string {
 			what = "all enabled services"
 		case len(nodes) == 0, r.Maintenance: // nothing monitors a resource in maintenance
 			return ""
-		case len(v.instances) > 1 && !c.replicated(v):
+		case len(v.instances) > 1 && !c.isPromotable(v):
 			cloned = append(cloned, nodes...)
 		default:
 			active = append(active, nodes...)

@@ -34,23 +34,23 @@ func (c *finder) mayBePromoted(primitive string, among []string) (nodes []string
 
 // explainWait rewrites p, the problem of a clone without a promoted instance, if the promotion is held back because the instance
 // on another node may still be promoted.
-func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
-	waits := slices.Clone(o.waits)
-	promotes := slices.ContainsFunc(o.leaves(clone), func(r *status.Resource) bool {
-		return o.plan.Placement.Role[r.Index] == status.RolePromoted
+func (sched schedule) explainWait(p *problem.Problem, clone *status.Resource) {
+	waits := slices.Clone(sched.waits)
+	promotes := slices.ContainsFunc(sched.leaves(clone), func(r *status.Resource) bool {
+		return sched.plan.Placement.Role[r.Index] == status.RolePromoted
 	})
-	for _, instance := range o.promotedInstances() {
+	for _, instance := range sched.promotedInstances() {
 		if instance.Node.Unproven || instance.Unprobed && promotes { // the scheduler itself waits for these
 			waits = append(waits, promotion.Wait{Instance: instance, Withheld: instance.Node.Unproven})
 		}
 	}
-	i := slices.IndexFunc(waits, func(w promotion.Wait) bool { return o.s.Top(w.Resource.Index) == clone.Index })
+	i := slices.IndexFunc(waits, func(w promotion.Wait) bool { return sched.s.Top(w.Resource.Index) == clone.Index })
 	if i < 0 {
 		return
 	}
 	w := waits[i]
 	node, name := w.Node.Name, w.Resource.BaseID
-	failures := o.describeAll(o.failuresOf(name))
+	failures := sched.describeAll(sched.failuresOf(name))
 	p.Nodes = []string{node}
 	p.Cause = sentences(failures, w.String())
 	markRecovering(p)
@@ -59,12 +59,12 @@ func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 		p.Cause = sentences(p.Cause, "The wait ends when "+node+" is back or is known to be off")
 		if w.Withheld && w.Node.ProofBy.IsZero() {
 			p.Handling = problem.NeedsPerson
-			p.Fix = confirm(node)
+			p.Fix = confirmFix(node)
 			p.Remedy = "Bring " + node + " back, or make sure that it is off and run %s."
 		}
 	case w.Withheld: // waiting will not help: the other instance must be stopped by hand
 		p.Handling = problem.NeedsPerson
-		p.Fix = cleanup(name)
+		p.Fix = cleanupFix(name)
 		p.Remedy = "Demote or stop " + name + " on " + node + " by hand or fix the cause, then run %s."
 	case w.Unprobed:
 		p.Cause = sentences(p.Cause, "The wait ends when the probe on "+node+" has answered or timed out")
@@ -76,23 +76,23 @@ func (o schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 // findSurplusPromoted reports the clones with more promoted instances than promoted-max, if on-fail=ignore keeps the
 // cluster from repairing that.
 func (c *finder) findSurplusPromoted() {
-	for _, v := range c.primitives {
-		first := v.instances[0]
-		recovered := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.Failed })
-		ignored := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.FailureIgnored })
+	for _, prim := range c.primitives {
+		first := prim.instances[0]
+		recovered := slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return r.Failed })
+		ignored := slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return r.FailureIgnored })
 		if !first.Promotable || first.Orphan || recovered || !ignored {
 			continue
 		}
 		var nodes []string
 		for _, i := range c.promotedInstances() {
-			if i.Resource.BaseID == v.name && i.Node.Online && !i.Unprobed {
+			if i.Resource.BaseID == prim.name && i.Node.Online && !i.Unprobed {
 				nodes = append(nodes, i.Node.Name)
 			}
 		}
 		if clone := c.s.Resources[c.s.Top(first.Index)].Clone; clone != nil && len(nodes) > clone.PromotedMax {
-			c.add(problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-				Summary: c.titleOf(v) + " may be promoted on " + listNames(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
-				Resources: []string{v.name}, Nodes: nodes, Fix: cleanup(v.name), Remedy: "Demote the surplus instance by hand, then run %s."})
+			c.add(problem.Problem{Kind: problem.Blocked, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+				Summary: c.titleOf(prim) + " may be promoted on " + listNames(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
+				Resources: []string{prim.name}, Nodes: nodes, Fix: cleanupFix(prim.name), Remedy: "Demote the surplus instance by hand, then run %s."})
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (c *finder) findFencingStillNeeded() {
 func (c *finder) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
 	i := slices.IndexFunc(n.Active, func(id status.ResID) bool { return c.s.Resources[id].BaseID == primitive })
 	if i < 0 || c.s.Resources[n.Active[i]].Orphan || c.s.Resources[n.Active[i]].Blocked {
-		p.Fix = cleanup(primitive)
+		p.Fix = cleanupFix(primitive)
 		p.Remedy = "Make sure that " + primitive + " is stopped on " + n.Name + ", then run %s."
 		return
 	}

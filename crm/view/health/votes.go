@@ -32,21 +32,21 @@ func (c *finder) findVotingProblems() {
 		c.add(c.onActiveNode(votingFarm(dataless)))
 	case o.VotingNodes() == options.AllNodesVote: // the option is off, so there is nothing to report
 	case needed && o.Fencing() && o.ReliesOnWatchdog():
-		c.add(votingNodesIgnored("Watchdog fencing needs three voters, so "+keepVotes(dataless), "crm cluster join --witness",
+		c.add(votingNodesIgnored("Watchdog fencing needs three voters, so "+keepVotesClause(dataless), "crm cluster join --witness",
 			"Add a witness with %s on another machine, or set voting-nodes=all."))
 	case needed:
 		c.add(votingNodesIgnored("Every node has the attribute needs-fencing=false",
 			"crm node attribute NODE delete needs-fencing", "Run %s for the nodes that have the data."))
 	case c.Node == "" || len(c.Auxiliaries) > 0: // nothing to report: the setting is in force, or a file cannot show that
 	case outdated != nil:
-		c.add(votingNodesIgnored(namesWithVerb(outdated, "runs", "run")+" an earlier release, so "+keepVotes(dataless), "",
+		c.add(votingNodesIgnored(namesWithVerb(outdated, "runs", "run")+" an earlier release, so "+keepVotesClause(dataless), "",
 			"Upgrade Systole on "+listNames(outdated)+"."))
 	default:
 		c.findOfflineVoters(dataless)
 	}
 }
 
-func keepVotes(dataless []string) string {
+func keepVotesClause(dataless []string) string {
 	return namesWithVerb(dataless, "keeps its vote", "keep their votes")
 }
 
@@ -56,7 +56,7 @@ func (c *finder) findOfflineVoters(dataless []string) {
 		return n.Kind == status.Member && !n.Online && !slices.Contains(dataless, n.Name)
 	})
 	if absent != nil {
-		c.add(votingNodesIgnored(keepVotes(dataless)+" while "+namesWithVerb(absent, "is", "are")+" offline", "",
+		c.add(votingNodesIgnored(keepVotesClause(dataless)+" while "+namesWithVerb(absent, "is", "are")+" offline", "",
 			"Bring "+listNames(absent)+" back."))
 	}
 }
@@ -79,14 +79,14 @@ func votingFarm(dataless []string) problem.Problem {
 }
 
 // reportedServing reports whether the node that last ran v reports that it still does, while the pair has no leader.
-func (c *finder) reportedServing(v *primitive) bool {
-	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Serving[node], v.name) })
+func (c *finder) reportedServing(prim *primitive) bool {
+	return c.lastRanOn(prim, func(node string) bool { return slices.Contains(c.Serving[node], prim.name) })
 }
 
 // lastRanOn reports whether, in the last known CIB, v ran (or was promoted, if it can be) on a node for which matches is true.
-func (c *finder) lastRanOn(v *primitive, isOne func(node string) bool) bool {
-	counts := func(n status.NodeID) bool { return isOne(c.s.NameOf(n)) }
-	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
+func (c *finder) lastRanOn(prim *primitive, matches func(node string) bool) bool {
+	counts := func(n status.NodeID) bool { return matches(c.s.NameOf(n)) }
+	return slices.ContainsFunc(prim.instances, func(r *status.Resource) bool {
 		provides := r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable
 		return provides && !r.Failed && slices.ContainsFunc(r.Active, counts)
 	})
@@ -109,14 +109,14 @@ func (c *finder) addPairWithoutDC() {
 		p.Subject, p.Summary = lost, lost+" is not responding"
 		p.ActOn = answering[0]
 		p.Remedy = "Run %s on " + answering[0] + ". If that waits for you, make sure that " + lost +
-			` is off, and run "` + confirm(lost).Command() + `" on ` + answering[0] + "."
+			` is off, and run "` + confirmFix(lost).Command() + `" on ` + answering[0] + "."
 	}
 	anywhere := func(string) bool { return true }
 	isAnswering := func(node string) bool { return slices.Contains(answering, node) }
-	for _, v := range c.primitives {
-		served := c.lastRanOn(v, isAnswering) || c.reportedServing(v)
-		if c.lastRanOn(v, anywhere) && !served && !v.instances[0].FenceDevice {
-			p.Resources = append(p.Resources, v.name)
+	for _, prim := range c.primitives {
+		served := c.lastRanOn(prim, isAnswering) || c.reportedServing(prim)
+		if c.lastRanOn(prim, anywhere) && !served && !prim.instances[0].FenceDevice {
+			p.Resources = append(p.Resources, prim.name)
 		}
 	}
 	if p.Resources != nil {

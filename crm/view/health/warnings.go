@@ -21,27 +21,27 @@ func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 
 // servesNobody reports whether every instance that has clients reports an outage. In a promotable clone only the
 // promoted instance has clients.
-func (c *finder) servesNobody(v *primitive) bool {
-	nodes, _, _ := c.monitorWarnings(v, withImpact(resources.ImpactOutage))
-	return nodes != nil && !slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
-		hasClients := c.serving(r) && (!c.replicated(v) || r.Role == status.RolePromoted)
+func (c *finder) servesNobody(prim *primitive) bool {
+	nodes, _, _ := c.monitorWarnings(prim, withImpact(resources.ImpactOutage))
+	return nodes != nil && !slices.ContainsFunc(prim.instances, func(r *status.Resource) bool {
+		hasClients := c.isServing(r) && (!c.isPromotable(prim) || r.Role == status.RolePromoted)
 		return hasClients && !slices.Contains(nodes, c.s.NameOf(r.Active[0]))
 	})
 }
 
 // findServingErrors reports the resources that run, but give every client an error.
 func (c *finder) findServingErrors() {
-	for _, v := range c.primitives {
-		if !c.servesNobody(v) || c.hasCriticalProblem(v.name) {
+	for _, prim := range c.primitives {
+		if !c.servesNobody(prim) || c.hasCriticalProblem(prim.name) {
 			continue
 		}
-		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactOutage))
-		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: c.titleOf(v) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
-			ActOn: soleName(nodes), Command: "crm history events --resource " + v.name,
+		nodes, reasons, _ := c.monitorWarnings(prim, withImpact(resources.ImpactOutage))
+		p := problem.Problem{Kind: problem.Down, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{prim.name},
+			Summary: c.titleOf(prim) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
+			ActOn: soleName(nodes), Command: "crm history events --resource " + prim.name,
 			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + listNames(nodes) + "; %s shows when it began."}
 		endsByItself := func(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
-		if waiting, _, _ := c.monitorWarnings(v, endsByItself); len(waiting) == len(nodes) {
+		if waiting, _, _ := c.monitorWarnings(prim, endsByItself); len(waiting) == len(nodes) {
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		}
 		c.add(p)
@@ -51,18 +51,18 @@ func (c *finder) findServingErrors() {
 // findAdvisories reports advisory warnings, each cause once: a file system and its database both notice a full disk.
 func (c *finder) findAdvisories() {
 	var reported []string
-	for _, v := range c.primitives {
-		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactAdvisory))
+	for _, prim := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(prim, withImpact(resources.ImpactAdvisory))
 		cause := sentences(reasons...)
 		if nodes == nil || slices.Contains(reported, cause) {
 			continue
 		}
 		reported = append(reported, cause)
-		p := problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: c.titleOf(v) + " has a warning on " + listNames(nodes), Nodes: nodes, Cause: cause, ActOn: soleName(nodes)}
-		if full := c.fullDisk(v); full != "" {
+		p := problem.Problem{Kind: problem.Advisory, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{prim.name},
+			Summary: c.titleOf(prim) + " has a warning on " + listNames(nodes), Nodes: nodes, Cause: cause, ActOn: soleName(nodes)}
+		if full := c.fullDisk(prim); full != "" {
 			p.Summary = full
-			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(v.name)+" has to write there")
+			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(prim.name)+" has to write there")
 			p.Command, p.Remedy = "df -h", `%s shows the free space, and "df -i" the free inodes.`
 		}
 		c.add(p)
@@ -70,29 +70,29 @@ func (c *finder) findAdvisories() {
 }
 
 // fullDisk returns the summary for a service that cannot write; "" for any other.
-func (c *finder) fullDisk(v *primitive) string {
-	nodes, _, _ := c.monitorWarnings(v, func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace })
+func (c *finder) fullDisk(prim *primitive) string {
+	nodes, _, _ := c.monitorWarnings(prim, func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace })
 	if nodes == nil {
 		return ""
 	}
-	return "The disk of " + c.index.NameOf(v.name) + " is full on " + listNames(nodes)
+	return "The disk of " + c.index.NameOf(prim.name) + " is full on " + listNames(nodes)
 }
 
 // findBusy reports the servers that are too busy to answer their monitors. The cluster leaves those running.
 func (c *finder) findBusy() {
-	for _, v := range c.primitives {
-		nodes, reasons, _ := c.monitorWarnings(v, busyAs(resources.BusySlow, resources.BusyStalled))
+	for _, prim := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(prim, busyAs(resources.BusySlow, resources.BusyStalled))
 		if nodes == nil {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Busy, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: c.titleOf(v) + " is busy on " + listNames(nodes), Nodes: nodes, Cause: sentences(reasons...),
-			ActOn: soleName(nodes), Command: "crm history events --resource " + v.name,
+		p := problem.Problem{Kind: problem.Busy, Subject: prim.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{prim.name},
+			Summary: c.titleOf(prim) + " is busy on " + listNames(nodes), Nodes: nodes, Cause: sentences(reasons...),
+			ActOn: soleName(nodes), Command: "crm history events --resource " + prim.name,
 			Remedy: "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
-		if stalled, _, _ := c.monitorWarnings(v, busyAs(resources.BusyStalled)); stalled != nil {
+		if stalled, _, _ := c.monitorWarnings(prim, busyAs(resources.BusyStalled)); stalled != nil {
 			p.Severity = problem.Critical
 			p.Handling = problem.NeedsPerson
-			p.Summary = c.titleOf(v) + " is busy and serves nobody on " + listNames(stalled)
+			p.Summary = c.titleOf(prim) + " is busy and serves nobody on " + listNames(stalled)
 			p.Remedy = "Find out what holds up the server, such as a locked table or slow storage; %s shows when it began."
 		}
 		c.add(p)
@@ -112,15 +112,15 @@ func (c *finder) findUnreachableServers() {
 		return
 	}
 	var reported []string
-	for _, v := range c.primitives {
-		nodes, reasons, _ := c.monitorWarnings(v, withImpact(resources.ImpactCutOff))
+	for _, prim := range c.primitives {
+		nodes, reasons, _ := c.monitorWarnings(prim, withImpact(resources.ImpactCutOff))
 		if !slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(reported, n) }) {
 			continue
 		}
 		reported = append(reported, nodes...)
 		c.add(problem.Problem{
-			Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Nodes: nodes,
+			Kind: problem.Degraded, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Nodes: nodes,
 			Summary: namesWithVerb(nodes, "is", "are") + " cut off from a server", Cause: sentences(reasons...),
 			Remedy: "Check the network and the firewalls on the way to that port. Nothing needs a restart afterwards.",
 		})
@@ -133,7 +133,7 @@ func (c *finder) shareIsMoving() bool {
 	if !isFarm || c.cutOff { // a node that is cut off cannot know, and assumes that the share is moving
 		return isFarm
 	}
-	if !c.serving(share) {
+	if !c.isServing(share) {
 		return true
 	}
 	last := c.lastOperation(share, share.Active[0])

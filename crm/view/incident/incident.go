@@ -77,7 +77,7 @@ func (in Incident) Includes(p problem.Problem) bool {
 // add appends a cause, or puts it first if it is the likely root cause.
 func (in *Incident) add(p problem.Problem) {
 	at := len(in.Causes)
-	if in.beganWith(p) {
+	if in.isLikelyRootCause(p) {
 		at = 0
 	}
 	in.Causes = slices.Insert(in.Causes, at, p)
@@ -86,8 +86,8 @@ func (in *Incident) add(p problem.Problem) {
 	}
 }
 
-// beganWith reports whether a problem is a fault of a machine or a disk that appeared along with the incident.
-func (in Incident) beganWith(p problem.Problem) bool {
+// isLikelyRootCause reports whether a problem is a fault of a machine or a disk that appeared along with the incident.
+func (in Incident) isLikelyRootCause(p problem.Problem) bool {
 	isFault := p.Kind == problem.Machine || p.Kind == problem.Advisory
 	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < sameIncidentWindow
 }

@@ -47,10 +47,10 @@ func (u Update) Notices() (notices, rest []Incident) {
 	evicted := lists.Filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
 	successors := lists.Filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
 	for _, in := range Group(slices.Concat(u.Before, evicted, successors)) {
-		if first := in.decidingCause(u); !u.end(first).IsZero() {
-			in.Problem = first
-			in.Until = u.end(first)
-			in.Summary, _, _ = strings.Cut(headline(first), "; all services run on ") // they may have moved or stopped since
+		if deciding := in.decidingCause(u); !u.endTime(deciding).IsZero() {
+			in.Problem = deciding
+			in.Until = u.endTime(deciding)
+			in.Summary, _, _ = strings.Cut(headline(deciding), "; all services run on ") // they may have moved or stopped since
 			notices = append(notices, in)
 		}
 	}
@@ -95,19 +95,19 @@ func (in Incident) decidingCause(u Update) problem.Problem {
 	if in.Severity == problem.Critical {
 		return append(lists.Filter(causes, problem.Problem.IsOutage), causes...)[0]
 	}
-	ended := lists.Filter(causes, func(p problem.Problem) bool { return !u.end(p).IsZero() })
+	ended := lists.Filter(causes, func(p problem.Problem) bool { return !u.endTime(p).IsZero() })
 	if ended == nil {
 		return causes[0]
 	}
-	lasting := lists.Filter(causes, func(p problem.Problem) bool {
-		replacedMail := p.Since.Before(ended[0].Since) && covers(p, ended[0])
-		return (p.SeenBy == ended[0].SeenBy || replacedMail) && !has(ended, p)
+	stillOpen := lists.Filter(causes, func(p problem.Problem) bool {
+		suppressedMail := p.Since.Before(ended[0].Since) && covers(p, ended[0])
+		return (p.SeenBy == ended[0].SeenBy || suppressedMail) && !has(ended, p)
 	})
-	return append(lasting, ended...)[0]
+	return append(stillOpen, ended...)[0]
 }
 
-// end returns when an announced problem has ended or has ceased to be critical; zero if the update says neither.
-func (u Update) end(announced problem.Problem) time.Time {
+// endTime returns when an announced problem has ended or has ceased to be critical; zero if the update says neither.
+func (u Update) endTime(announced problem.Problem) time.Time {
 	for _, p := range u.Changed {
 		switch {
 		case p.ID() != announced.ID():
