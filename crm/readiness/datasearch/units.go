@@ -103,7 +103,7 @@ func (m *machine) describeNeighbour(name string, pids []int) leftbehind.Unit {
 	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), OpenFiles: activity.Writing, NamedPaths: m.dataPaths(paths)}
 }
 
-// describeUnit describes a unit of service v: its accounts, its open files, and the places that its configuration names.
+// describeUnit describes a unit of service v: its accounts, its open files, and the paths that its configuration names.
 func (m *machine) describeUnit(v Service, def systemd.Definition, activity footprint.Activity) leftbehind.Unit {
 	u := leftbehind.Unit{RunsAs: usersOf(activity), OpenFiles: activity.Writing}
 	if id, known := m.accounts.lookUp(cmp.Or(def.User, "0")); known && u.RunsAs == nil {

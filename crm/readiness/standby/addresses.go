@@ -37,7 +37,7 @@ type localAddress struct {
 	readiness.Address
 	arrived time.Time        // when this node began to check it
 	ports   []readiness.Port // the client ports of the last inspection, with their history
-	// polledPorts are the ports that get a handshake between the full inspections.
+	// polledPorts are the working TCP ports, which get a handshake between the full inspections.
 	polledPorts []readiness.Port
 	// protocols caches for a day whether each port speaks HTTP or TLS, so that other servers are not sent those again.
 	protocols      map[uint16]client.Question

@@ -40,7 +40,8 @@ func (c *Checker) layout() *layout {
 		return last
 	}
 	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // count a node that a drill has vacated as a standby
-	l := &layout{doc, cluster.Outlines(), cluster.VirtualIPs(), cluster.Addresses(), cluster.ActiveResources(c.cfg.Node), allOnline(doc)}
+	l := &layout{doc: doc, services: cluster.Outlines(), vips: cluster.VirtualIPs(), addresses: cluster.Addresses(),
+		running: cluster.ActiveResources(c.cfg.Node), allOnline: allOnline(doc)}
 	c.lastLayout.Store(l)
 	return l
 }

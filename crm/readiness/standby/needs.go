@@ -170,7 +170,8 @@ func (in *inspector) missingRoute(n needs, task readiness.Task) []string {
 	lacksRoute := func(f readiness.VirtualIP) bool {
 		return f.Resource == task.Resource && !footprint.HasDefaultRoute(f.Address)
 	}
-	if !n.DefaultRoute || !slices.ContainsFunc(in.cluster.VirtualIPs(), lacksRoute) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
+	onlyActiveHasRoute := n.DefaultRoute && slices.ContainsFunc(in.cluster.VirtualIPs(), lacksRoute)
+	if !onlyActiveHasRoute || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
 		return nil
 	}
 	return []string{"there is no default route as on " + task.Peer + ", so clients in other networks would get no answer"}

@@ -66,7 +66,7 @@ func clientPorts(a readiness.Address, l *layout) []readiness.Port {
 	return choosePorts(a, sockets, virtualServices(a))
 }
 
-// socketOf classifies a listener with regard to the virtual IP f.
+// socketOf classifies a listener by how likely it is to serve the clients of thisVIP. vips are all virtual IPs of the cluster.
 func socketOf(l footprint.Listener, thisVIP readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
 	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}

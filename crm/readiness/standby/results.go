@@ -182,8 +182,9 @@ func (t *resultTable) problems() (open []problem.Problem) {
 		i := slices.IndexFunc(open, func(q problem.Problem) bool { return q.ID() == p.ID() })
 		if i < 0 {
 			open = append(open, p)
-		} else if !slices.Equal(open[i].Nodes, p.Nodes) {
-			open[i].Nodes, open[i].Cause = slices.Concat(open[i].Nodes, p.Nodes), open[i].Cause+" "+p.Cause
+		} else if !slices.Equal(open[i].Nodes, p.Nodes) { // the same fault on another standby
+			open[i].Nodes = slices.Concat(open[i].Nodes, p.Nodes)
+			open[i].Cause += " " + p.Cause
 		}
 	}
 	for _, e := range t.matching(func(e *entry) bool { return e.confirmed || e.withoutResult >= readiness.ExpiresAfter }) {

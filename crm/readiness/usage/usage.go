@@ -104,7 +104,7 @@ func (s Server) isPrerequisite(path string) bool {
 	return lasting
 }
 
-// statPrerequisite returns nil for a path that is absent or is no prerequisite.
+// statPrerequisite is os.Stat. It returns nil if the path is absent, or if isPrerequisite is false for it.
 func (s Server) statPrerequisite(path string) fs.FileInfo {
 	if !s.isPrerequisite(path) {
 		return nil

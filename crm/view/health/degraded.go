@@ -78,7 +78,7 @@ func (c *finder) stoppedByStandby(prim *primitive) (nodes []string) {
 	return nodes
 }
 
-// monitorWarnings collects the "degraded" results of v's monitors for which matches is true. It returns their nodes, their
+// monitorWarnings collects the "degraded" results of prim's monitors for which matches is true. It returns their nodes, their
 // reasons (such as "On a: ..."), and whether one of them needs a person because waiting will not help.
 func (c *finder) monitorWarnings(prim *primitive, matches func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
 	nodesByReason := map[string][]string{}

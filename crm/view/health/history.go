@@ -57,7 +57,7 @@ func (c *finder) lastAttemptFailed(f status.Failure, action resources.Action) bo
 	return c.history().LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
 }
 
-// failedTakeover returns the failures on nodes where the last start of v has failed or, if there are none, the last promotion. It
+// failedTakeover returns the failures on nodes where the last start of prim has failed or, if there are none, the last promotion. It
 // also returns which of the two actions that is. A start that the cluster is about to retry does not count.
 func (c *finder) failedTakeover(prim *primitive, failed []status.Failure) (resources.Action, []status.Failure) {
 	var starts, promotions []status.Failure

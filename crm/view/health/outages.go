@@ -99,7 +99,7 @@ func (c *finder) addAffected(at int, name string) {
 }
 
 // findOutage reports why a primitive does not run. It follows the dependencies to the root cause r: if a web server
-// waits for a failed file system, r is the file system. If r has a problem already, v only joins that.
+// waits for a failed file system, r is the file system. If r has a problem already, prim is added to it.
 func (sched schedule) findOutage(prim *primitive) {
 	r := sched.representative(prim)
 	starts := slices.ContainsFunc(prim.instances, func(r *status.Resource) bool { return sched.targets[r.Index] != status.NoNode })

@@ -78,12 +78,12 @@ func votingFarm(dataless []string) problem.Problem {
 	}
 }
 
-// reportedServing reports whether the node that last ran v reports that it still does, while the pair has no leader.
+// reportedServing reports whether, while the pair has no leader, the node that last ran prim confirms that it still does.
 func (c *finder) reportedServing(prim *primitive) bool {
 	return c.lastRanOn(prim, func(node string) bool { return slices.Contains(c.Serving[node], prim.name) })
 }
 
-// lastRanOn reports whether, in the last known CIB, v ran (or was promoted, if it can be) on a node for which matches is true.
+// lastRanOn reports whether, in the last known CIB, prim ran (or was promoted, if it can be) on a node for which matches is true.
 func (c *finder) lastRanOn(prim *primitive, matches func(node string) bool) bool {
 	counts := func(n status.NodeID) bool { return matches(c.s.NameOf(n)) }
 	return slices.ContainsFunc(prim.instances, func(r *status.Resource) bool {

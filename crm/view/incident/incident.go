@@ -61,7 +61,8 @@ func (in *Incident) preferKnownCause() {
 }
 
 func explains(cause, effect problem.Problem) bool {
-	stopsAnswers := cause.Kind == problem.Duplicate || cause.IsOutage() && !isNoAnswer(cause) && cause.Kind != problem.Certificate
+	serverIsDown := cause.IsOutage() && !isNoAnswer(cause) && cause.Kind != problem.Certificate
+	stopsAnswers := cause.Kind == problem.Duplicate || serverIsDown
 	return isNoAnswer(effect) && stopsAnswers && cause.SharesService(effect)
 }
 
