@@ -211,7 +211,7 @@ func (in *inspector) compareWithActive(ctx context.Context, f readiness.Finding,
 	return f
 }
 
-// validateForPeer answers [inspector.compareWithActive] of a standby: it validates a resource that runs here, and returns the exit code.
+// validateForPeer validates a resource that runs here and returns the exit code, for [inspector.compareWithActive] on a standby.
 func (c *Checker) validateForPeer(ctx context.Context, resource string) (code resources.Code, err error) {
 	in := c.newInspector()
 	op, runs := in.cluster.ControlValidation(resource, in.Node)
