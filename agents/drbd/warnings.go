@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -35,10 +36,7 @@ func (m mirror) warning(ctx context.Context, s State) error {
 	if fault := s.fault(m.name); fault != nil {
 		return fault
 	}
-	limit := reviewTimeout
-	if end, bounded := ctx.Deadline(); bounded {
-		limit = min(limit, time.Until(end)/2)
-	}
+	limit := min(reviewTimeout, retry.TimeLeft(ctx)/2)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	warning := m.review(ctx)

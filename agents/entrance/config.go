@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -53,8 +54,5 @@ func read(params map[string]string) (config, error) {
 
 // drainLimit returns for how long a stop that begins now may wait for requests.
 func (c config) drainLimit(ctx context.Context) time.Duration {
-	if deadline, bounded := ctx.Deadline(); bounded {
-		return min(c.drainTimeout, time.Until(deadline)/4)
-	}
-	return c.drainTimeout
+	return min(c.drainTimeout, retry.TimeLeft(ctx)/4)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/agents/fence/sbd"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -41,10 +42,8 @@ func bySBD(ctx context.Context, m sbd.Machine, c Call) (res resources.Result) {
 
 func fenceAfter(ctx context.Context, delay string, d sbd.Device, t sbd.Target, m sbd.Message) error {
 	seconds, _ := strconv.Atoi(delay) // it is rarely set
-	select {
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, time.Duration(seconds)*time.Second) {
 		return context.Cause(ctx)
-	case <-time.After(time.Duration(seconds) * time.Second):
-		return d.Fence(ctx, t, m)
 	}
+	return d.Fence(ctx, t, m)
 }

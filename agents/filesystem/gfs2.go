@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"systole/agents/internal/mounts"
@@ -81,12 +82,9 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 // withdrawn reports whether a GFS2 has given up after an error. It stays in the table of mounts.
 func withdrawn(m mounts.Mount) bool {
 	dirs, _ := filepath.Glob("/sys/fs/gfs2/*") // the pattern is valid
-	for _, dir := range dirs {
-		if sysText(dir+"/id") == m.Dev && sysText(dir+"/withdraw") == "1" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		return sysText(dir+"/id") == m.Dev && sysText(dir+"/withdraw") == "1"
+	})
 }
 
 // sysText returns the line in a file of the kernel; "" if there is none.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/internal/retry"
 	"systole/agents/internal/space"
 )
 
@@ -90,10 +91,7 @@ func origin(t mounts.Table, m mounts.Mount) string {
 
 // measure reads the free space in a child process. A shortage is not cached, and an error keeps the last result.
 func (a *Agent) measure(ctx context.Context, dir string, last reading) reading {
-	within := measureTimeout
-	if end, bounded := ctx.Deadline(); bounded {
-		within = min(within, time.Until(end)/4)
-	}
+	within := min(measureTimeout, retry.TimeLeft(ctx)/4)
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	later := time.Now().Add(measureInterval)

@@ -231,9 +231,7 @@ func dupForChild(l *net.TCPListener) (*os.File, error) {
 // checkHealth requests the health page, which proves that this server, and not another, has the port.
 func (s server) checkHealth(ctx context.Context) error {
 	host, port, _ := net.SplitHostPort(s.addr)
-	if host == "" {
-		host = "127.0.0.1"
-	}
+	host = cmp.Or(host, "127.0.0.1")
 	return web.Get(ctx, "http://"+net.JoinHostPort(host, port)+healthPath, regexp.MustCompile("^"+regexp.QuoteMeta(s.pidfile)+"$"))
 }
 

@@ -93,10 +93,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if !unexpectedlyStopped {
 		return res
 	}
-	pause := restartGap
-	if end, bounded := ctx.Deadline(); bounded {
-		pause = min(pause, time.Until(end)/3)
-	}
+	pause := min(restartGap, retry.TimeLeft(ctx)/3)
 	if !retry.Sleep(ctx, pause) {
 		return res
 	}

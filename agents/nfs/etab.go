@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"systole/agents/internal/mounts"
+	"systole/agents/internal/procfs"
 	"systole/agents/nofollow"
 )
 
@@ -78,9 +77,8 @@ func (p paths) openEtab() error {
 // stale reports whether etab is older than this boot.
 func (p paths) stale() bool {
 	info, err := os.Stat(p.state("etab"))
-	var up unix.Timespec
-	if err != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
+	if err != nil {
 		return false
 	}
-	return info.ModTime().Before(time.Now().Add(-time.Duration(up.Nano())))
+	return info.ModTime().Before(time.Now().Add(-procfs.Uptime()))
 }

@@ -35,10 +35,7 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 	if s.name == "" {
 		return
 	}
-	timeout := encloseTimeout
-	if end, bounded := ctx.Deadline(); bounded {
-		timeout = min(timeout, time.Until(end)/2)
-	}
+	timeout := min(encloseTimeout, retry.TimeLeft(ctx)/2)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := s.ask(ctx, pid)

@@ -32,7 +32,7 @@ func mark(ctx context.Context) []string {
 	if end, bounded := ctx.Deadline(); bounded {
 		left = time.Until(end)
 	}
-	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (boottime() + left).Milliseconds(), name)}
+	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (procfs.Uptime() + left).Milliseconds(), name)}
 }
 
 var marks procfs.Memo[string]
@@ -55,13 +55,6 @@ func parseMark(value string) (session int, end time.Duration, name string, ok bo
 	session, err := strconv.Atoi(f[0])
 	millis, err2 := strconv.ParseInt(f[1], 10, 64)
 	return session, time.Duration(millis) * time.Millisecond, f[2], err == nil && err2 == nil && f[2] != ""
-}
-
-// boottime returns CLOCK_BOOTTIME, which nobody can set, and which is the same for a later daemon.
-func boottime() time.Duration {
-	var ts unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) // fails for an unknown clock only
-	return time.Duration(ts.Nano())
 }
 
 // Outlived finds the processes of operations whose daemon has exited. The keys are the operations' marks, without
@@ -132,7 +125,7 @@ func (p outlived) wait(ctx context.Context) error {
 	if value, _ := procfs.Variable(p.pid, markName); value != p.mark {
 		return nil
 	}
-	timely, cancel := context.WithTimeout(ctx, p.end-boottime())
+	timely, cancel := context.WithTimeout(ctx, p.end-procfs.Uptime())
 	defer cancel()
 	if h.Wait(timely) {
 		return nil

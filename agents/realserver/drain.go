@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/agents/internal/drain"
+	"systole/agents/internal/retry"
 	"systole/agents/netquery"
 	"systole/resources"
 )
@@ -36,10 +37,7 @@ func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
 // awaitRequests waits for delay, so that the director learns of the drain. It then ends each connection between two
 // requests.
 func (a *Agent) awaitRequests(ctx context.Context, c config, delay time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(delay):
-	}
+	retry.Sleep(ctx, delay)
 	end, _ := ctx.Deadline() // the drain has set one
 	for _, vip := range c.local() {
 		d := drain.Drain{Addr: vip, Log: a.cfg.Log, Urgent: func() bool { return false }}

@@ -299,10 +299,7 @@ const attributeWait = 5 * time.Second
 
 // drain asks the director for no new connections, and waits for the open ones, within one limit. It never fails the stop.
 func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user string) (note string) {
-	limit := c.drain
-	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)-reserve)
-	}
+	limit := min(c.drain, retry.TimeLeft(ctx)-reserve)
 	if limit <= 0 || a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 || a.cannotFinish(ctx, c) {
 		return "not drained"
 	}

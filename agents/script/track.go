@@ -18,6 +18,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/procfs"
 	"systole/agents/nofollow"
 	"systole/resources"
 )
@@ -174,10 +175,8 @@ func (r reading) sample(v resources.Values) (_ reading, why error) {
 		n, why = number(v.String("file"))
 	}
 	limit := func(n int64) int64 { return max(-maxTracked, min(n, maxTracked)) }
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel has this clock
 	tracked := int(limit(limit(int64(n)) * limit(int64(v.Int("factor")))))
-	return r.after(tracked, time.Duration(now.Nano()), v.Duration("rise"), v.Duration("fall")), why
+	return r.after(tracked, procfs.Uptime(), v.Duration("rise"), v.Duration("fall")), why
 }
 
 func linked(device string) (int, error) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"time"
+
+	"systole/agents/internal/retry"
 )
 
 // This file queues systemd jobs and waits for them. It must never wait for a job that in turn waits for the cluster daemon.
@@ -112,10 +114,8 @@ const (
 func polls(ctx context.Context) iter.Seq[struct{}] {
 	return func(yield func(struct{}) bool) {
 		for pause := firstPause; yield(struct{}{}); pause = min(pause*3/2, longestPause) {
-			select {
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, pause) {
 				return
-			case <-time.After(pause):
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -20,9 +21,7 @@ const (
 
 // waitDeadline returns when a wait ends: after limit, or after a third of the operation's remaining time if that is less.
 func waitDeadline(ctx context.Context, limit time.Duration) time.Time {
-	if end, bounded := ctx.Deadline(); bounded {
-		limit = min(limit, time.Until(end)/3)
-	}
+	limit = min(limit, retry.TimeLeft(ctx)/3)
 	return time.Now().Add(limit)
 }
 

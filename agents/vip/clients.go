@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/agents/internal/drain"
+	"systole/agents/internal/retry"
 	"systole/agents/netquery"
 	"systole/resources"
 )
@@ -14,10 +15,7 @@ import (
 
 // drainLimit returns for how long a stop that begins now may wait for clients.
 func (c config) drainLimit(ctx context.Context) time.Duration {
-	if deadline, bounded := ctx.Deadline(); bounded {
-		return min(c.drainTimeout, time.Until(deadline)/4)
-	}
-	return c.drainTimeout
+	return min(c.drainTimeout, retry.TimeLeft(ctx)/4)
 }
 
 // contested reports whether the address is shared with a VRRP router outside the cluster, which may have taken it already.

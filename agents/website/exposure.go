@@ -3,8 +3,6 @@ package website
 import (
 	"context"
 	"net/http"
-	"os"
-	"path/filepath"
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/pagecheck"
@@ -14,20 +12,15 @@ import (
 
 // PublicDir returns the subdirectory from which a PHP application is meant to be served, or "" if it has none.
 func PublicDir(tree string) string {
-	if has(tree, "index.php") && has(tree, "wp-config.php") { // WordPress is always served from its top directory
+	if pagecheck.Has(tree, "index.php") && pagecheck.Has(tree, "wp-config.php") { // WordPress is always served from its top directory
 		return ""
 	}
 	for _, dir := range []string{"public", "web", "webroot", "public_html", "htdocs", "httpdocs", "docroot", "html", "www", "pub"} {
-		if has(tree, dir+"/index.php") || has(tree, dir+"/app.php") {
+		if pagecheck.Has(tree, dir+"/index.php") || pagecheck.Has(tree, dir+"/app.php") {
 			return dir
 		}
 	}
 	return ""
-}
-
-func has(tree, name string) bool {
-	_, err := os.Lstat(filepath.Join(tree, name))
-	return tree != "" && err == nil
 }
 
 // checkRoot warns if the front page is forbidden because the document root is the application's top directory.
@@ -47,7 +40,7 @@ func (s site) checkRoot(ctx context.Context, front pagecheck.Page) error {
 // checkInstaller returns an error if WordPress's installer is open. The front page may be cached, and would not show that.
 func (s site) checkInstaller(ctx context.Context) error {
 	const script = "/wp-admin/install.php"
-	if !has(s.directory, PublicDir(s.directory)+script) {
+	if !pagecheck.Has(s.directory, PublicDir(s.directory)+script) {
 		return nil
 	}
 	page, _ := s.pages.Get(ctx, script) // a server may refuse it by closing the connection

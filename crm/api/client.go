@@ -30,12 +30,7 @@ type Client struct {
 // connects at the first request. With $CIB_user, root asks in the name of that user. If the daemon does not answer, the error
 // is an [Error] with CodeNotConnected.
 func NewClient(socket string) *Client {
-	if socket == "" {
-		socket = os.Getenv(SocketEnv)
-	}
-	if socket == "" {
-		socket = Socket
-	}
+	socket = cmp.Or(socket, os.Getenv(SocketEnv), Socket)
 	c := NewClientDialer(socket, func(ctx context.Context) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)

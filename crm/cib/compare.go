@@ -76,12 +76,7 @@ func Equal(a, b *Element) bool {
 	if a == nil || b == nil || a.name != b.name || a.Text() != b.Text() || len(a.children) != len(b.children) || !equalAttrs(a, b) {
 		return false
 	}
-	for i, c := range a.children {
-		if !Equal(c, b.children[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a.children, b.children, Equal)
 }
 
 // equalAttrs reports whether they have the same attributes in any order.

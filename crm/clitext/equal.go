@@ -43,13 +43,7 @@ func Equivalent(a, b *cib.Element) bool {
 	if a.Text() != b.Text() || !slices.Equal(significantAttrs(a), significantAttrs(b)) || len(a.Children()) != len(b.Children()) {
 		return false
 	}
-	as, bs := byTag(a), byTag(b)
-	for i := range as {
-		if !Equivalent(as[i], bs[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(byTag(a), byTag(b), Equivalent)
 }
 
 // significantAttrs returns the attributes that matter for Equivalent, sorted.

@@ -26,10 +26,8 @@ var refAttrs = map[string][]string{
 
 // refersTo reports whether e refers to the object with the id. e may be a constraint, tag, container, primitive or fencing level.
 func refersTo(e *cib.Element, id string) bool {
-	for _, name := range refAttrs[e.Name()] {
-		if e.Get(name) == id {
-			return true
-		}
+	if slices.ContainsFunc(refAttrs[e.Name()], func(name string) bool { return e.Get(name) == id }) {
+		return true
 	}
 	if e.Name() == "fencing-level" && slices.Contains(strings.Split(e.Get("devices"), ","), id) {
 		return true
@@ -150,10 +148,8 @@ func (d *Draft) forget(id string) (notes []string) {
 
 // withoutRef removes a reference from an object. It returns nil if nothing useful is left.
 func withoutRef(e *cib.Element, id string) *cib.Element {
-	for _, name := range refAttrs[e.Name()] {
-		if e.Get(name) == id {
-			return nil
-		}
+	if slices.ContainsFunc(refAttrs[e.Name()], func(name string) bool { return e.Get(name) == id }) {
+		return nil
 	}
 	if e.Name() == "fencing-level" {
 		devices := slices.DeleteFunc(strings.Split(e.Get("devices"), ","), func(d string) bool { return d == id })

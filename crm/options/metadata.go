@@ -1,6 +1,7 @@
 package options
 
 import (
+	"cmp"
 	"slices"
 
 	"systole/resources"
@@ -32,9 +33,7 @@ var titles = map[Daemon]string{
 func Metadata(d Daemon) *resources.Metadata {
 	m := &resources.Metadata{Name: string(d), Version: Version, API: "1.1", Short: titles[d], Long: titles[d] + "."}
 	for _, p := range table(d) {
-		if p.Long == "" {
-			p.Long = p.Short
-		}
+		p.Long = cmp.Or(p.Long, p.Short)
 		m.Parameters = append(m.Parameters, p)
 	}
 	return m

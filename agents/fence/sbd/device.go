@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"systole/agents/internal/retry"
 )
 
 // This file fences another node, by writing a message into its slot on the shared disks. A disk counts only if the target has
@@ -52,10 +54,8 @@ func (d Device) Check(ctx context.Context, t Target) (time.Duration, error) {
 		if err == nil || time.Since(began) >= markTimeout {
 			return msgwait(disks), err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryInterval) {
 			return 0, err
-		case <-time.After(retryInterval):
 		}
 	}
 }

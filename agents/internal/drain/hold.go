@@ -11,6 +11,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/nlsock"
 	"systole/agents/netquery"
 )
 
@@ -64,7 +65,7 @@ func install(purpose string, addr netip.Addr, filters ...filter) (release func()
 	}()
 	table := fmt.Appendf(nil, "systole-%s-%x\x00", purpose, addr.AsSlice())
 	changes := []netlink.Message{
-		change(unix.NFT_MSG_NEWTABLE, attribute(unix.NFTA_TABLE_NAME, table), number(unix.NFTA_TABLE_FLAGS, tableOwner)),
+		change(unix.NFT_MSG_NEWTABLE, nlsock.Attribute(unix.NFTA_TABLE_NAME, table), number(unix.NFTA_TABLE_FLAGS, tableOwner)),
 	}
 	for _, f := range filters {
 		rule, err := f.rule(addr)
@@ -74,8 +75,8 @@ func install(purpose string, addr netip.Addr, filters ...filter) (release func()
 		chain := fmt.Appendf(nil, "hold%d\x00", f.hook)
 		hook := nested(unix.NFTA_CHAIN_HOOK, number(unix.NFTA_HOOK_HOOKNUM, f.hook), number(unix.NFTA_HOOK_PRIORITY, afterIPVS))
 		changes = append(changes,
-			change(unix.NFT_MSG_NEWCHAIN, attribute(unix.NFTA_CHAIN_TABLE, table), attribute(unix.NFTA_CHAIN_NAME, chain), hook),
-			change(unix.NFT_MSG_NEWRULE, attribute(unix.NFTA_RULE_TABLE, table), attribute(unix.NFTA_RULE_CHAIN, chain), rule))
+			change(unix.NFT_MSG_NEWCHAIN, nlsock.Attribute(unix.NFTA_CHAIN_TABLE, table), nlsock.Attribute(unix.NFTA_CHAIN_NAME, chain), hook),
+			change(unix.NFT_MSG_NEWRULE, nlsock.Attribute(unix.NFTA_RULE_TABLE, table), nlsock.Attribute(unix.NFTA_RULE_CHAIN, chain), rule))
 	}
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
@@ -86,7 +87,7 @@ func install(purpose string, addr netip.Addr, filters ...filter) (release func()
 		return nil, err
 	}
 	return func() {
-		if commit(conn, change(unix.NFT_MSG_DELTABLE, attribute(unix.NFTA_TABLE_NAME, table))) != nil {
+		if commit(conn, change(unix.NFT_MSG_DELTABLE, nlsock.Attribute(unix.NFTA_TABLE_NAME, table))) != nil {
 			conn.Close() // which deletes the table too
 			return
 		}
@@ -153,16 +154,10 @@ func change(kind netlink.HeaderType, attributes ...[]byte) netlink.Message {
 	}
 }
 
-func attribute(kind uint16, data []byte) []byte {
-	b := binary.NativeEndian.AppendUint16(nil, uint16(unix.NLA_HDRLEN+len(data)))
-	padding := make([]byte, -len(data)&(unix.NLA_ALIGNTO-1))
-	return slices.Concat(binary.NativeEndian.AppendUint16(b, kind), data, padding)
-}
-
 func number(kind uint16, n uint32) []byte {
-	return attribute(kind, binary.BigEndian.AppendUint32(nil, n))
+	return nlsock.Attribute(kind, binary.BigEndian.AppendUint32(nil, n))
 }
 
 func nested(kind uint16, attributes ...[]byte) []byte {
-	return attribute(unix.NLA_F_NESTED|kind, slices.Concat(attributes...))
+	return nlsock.Attribute(unix.NLA_F_NESTED|kind, slices.Concat(attributes...))
 }

@@ -1,4 +1,4 @@
-// Package nlsock sends netlink requests and streams the replies, for the packages netquery and sockdiag. Unlike the
+// Package nlsock sends netlink requests and streams the replies, mainly for netquery and sockdiag. Unlike the
 // netlink libraries, it never holds a whole dump in memory, and it can stop reading one early.
 package nlsock
 

@@ -51,11 +51,12 @@ func downMark(server hangcheck.Server) string {
 	return filepath.Join(server.Dir, "visitor-"+filepath.Base(server.Op.Resource)+".down")
 }
 
-func wasDown(server hangcheck.Server) bool { return has(server.Dir, filepath.Base(downMark(server))) }
+func wasDown(server hangcheck.Server) bool { return Has(server.Dir, filepath.Base(downMark(server))) }
 
-func (s Site) isWordPress() bool { return has(s.Docroot, "wp-load.php") }
+func (s Site) isWordPress() bool { return Has(s.Docroot, "wp-load.php") }
 
-func has(dir, name string) bool {
+// Has reports whether a directory has an entry of that name. It returns false if dir is "".
+func Has(dir, name string) bool {
 	_, err := os.Lstat(filepath.Join(dir, name))
 	return dir != "" && err == nil
 }

@@ -45,7 +45,7 @@ func (s Site) noteServed() {
 
 func (s Site) index() string {
 	for _, name := range []string{"index.php", "app.php", "index.html", "index.htm"} {
-		if has(s.Docroot, name) {
+		if Has(s.Docroot, name) {
 			return filepath.Join(s.Docroot, name)
 		}
 	}

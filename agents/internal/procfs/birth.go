@@ -38,8 +38,11 @@ func (b Birth) Lives() bool {
 }
 
 // Age returns how long ago the process was started.
-func (b Birth) Age() time.Duration {
+func (b Birth) Age() time.Duration { return Uptime() - b.SinceBoot }
+
+// Uptime returns CLOCK_BOOTTIME, which nobody can set, and which is the same for a later daemon.
+func Uptime() time.Duration {
 	var up unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // every supported kernel has this clock
-	return time.Duration(up.Nano()) - b.SinceBoot
+	return time.Duration(up.Nano())
 }

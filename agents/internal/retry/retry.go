@@ -4,6 +4,7 @@ package retry
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 )
 
@@ -44,6 +45,15 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return true
 	}
+}
+
+// TimeLeft returns the time until ctx's deadline. Without a deadline it returns the longest duration, so that
+// min(limit, TimeLeft(ctx)/2) is then limit.
+func TimeLeft(ctx context.Context) time.Duration {
+	if end, bounded := ctx.Deadline(); bounded {
+		return time.Until(end)
+	}
+	return math.MaxInt64
 }
 
 // RequestContext limits one request to 3/4 of the operation's remaining time, or to the duration least if that is longer. A busy

@@ -17,6 +17,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -96,10 +97,7 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 	if !ocferr.MayWarn(s.Op, res) || res.Busy != "" { // a busy server would not answer these checks either
 		return res
 	}
-	within := reviewTimeout
-	if end, bounded := ctx.Deadline(); bounded {
-		within = min(within, time.Until(end)/2)
-	}
+	within := min(reviewTimeout, retry.TimeLeft(ctx)/2)
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	found := make(chan string, 1)

@@ -5,6 +5,7 @@ package control
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,17 +35,13 @@ func Record(dir, resource string) string { return path(dir, resource, ".json") }
 func PIDFile(dir, resource string) string { return path(dir, resource, ".pid") }
 
 func path(dir, resource, end string) string {
-	if dir == "" {
-		dir = DefaultDir
-	}
+	dir = cmp.Or(dir, DefaultDir)
 	return filepath.Join(dir, "ipvs-"+strings.ReplaceAll(resource, "/", "_")+end)
 }
 
 // Resources returns the resources with a socket in the directory, sorted.
 func Resources(dir string) []string {
-	if dir == "" {
-		dir = DefaultDir
-	}
+	dir = cmp.Or(dir, DefaultDir)
 	files, _ := filepath.Glob(filepath.Join(dir, "ipvs-*.sock"))
 	var names []string
 	for _, f := range files {

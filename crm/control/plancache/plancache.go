@@ -24,12 +24,7 @@ func Same(a, b *cib.Element) bool {
 	if !sameAttrs(a, b) {
 		return false
 	}
-	for i, c := range a.Children() {
-		if !Same(c, b.Children()[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a.Children(), b.Children(), Same)
 }
 
 // ignored lists by element the informational attributes that the scheduler does not read.

@@ -54,7 +54,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 	for k, v := range op.Values {
 		m[meta+strings.ReplaceAll(k, "-", "_")] = v
 	}
-	p.addCloneMeta(r, s, m)
+	p.addCloneMeta(r, m)
 	if t := s.notification; t.when != "" {
 		m[meta+"notify_type"], m[meta+"notify_key_type"] = strings.TrimPrefix(t.when, "confirmed-"), t.when
 		m[meta+"notify_operation"], m[meta+"notify_key_operation"] = t.operation, t.key
@@ -120,7 +120,7 @@ func (p *planner) callID(r *status.Resource, s *step) string {
 }
 
 // addCloneMeta adds the variables that describe an instance's clone to m.
-func (p *planner) addCloneMeta(r *status.Resource, s *step, m map[string]string) {
+func (p *planner) addCloneMeta(r *status.Resource, m map[string]string) {
 	c := p.cloneOf(r.Index)
 	if c == nil {
 		return

@@ -3,6 +3,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,9 +135,7 @@ func (s Server) route(ctx context.Context, c Command, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if c.Node == "" {
-		c.Node = d.Primary
-	}
+	c.Node = cmp.Or(c.Node, d.Primary)
 	q := mysql.Request{Resource: c.Resource, Task: c.Task}
 	switch c.Node {
 	case "":

@@ -82,7 +82,7 @@ func (t *reporter) account(e scheduler.Explanation, onlyNode string) Account {
 
 // nodeAccount explains why a node was chosen or not. best is the score of the chosen node.
 func (t *reporter) nodeAccount(e scheduler.Explanation, n scheduler.NodeExplanation, best int32) NodeAccount {
-	a := NodeAccount{Node: n.Node, Chosen: n.Node == e.Node, Reasons: t.reasons(e, n)}
+	a := NodeAccount{Node: n.Node, Chosen: n.Node == e.Node, Reasons: t.reasons(n)}
 	if n.Considered {
 		a.Score = score.Score(n.Score).String()
 	}
@@ -109,7 +109,7 @@ func (t *reporter) nodeAccount(e scheduler.Explanation, n scheduler.NodeExplanat
 }
 
 // reasons lists a node's score contributions, summed by source, and then anything else that rules the node out.
-func (t *reporter) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) []Reason {
+func (t *reporter) reasons(n scheduler.NodeExplanation) []Reason {
 	var out []Reason
 	sums := map[placement.Reason]score.Score{}
 	var sources []placement.Reason
@@ -122,7 +122,7 @@ func (t *reporter) reasons(e scheduler.Explanation, n scheduler.NodeExplanation)
 	for _, why := range sources {
 		if sums[why] != 0 {
 			points := sums[why].String()
-			out = append(out, Reason{Source: why.Text, Score: points, Text: t.describeContribution(e, why, points)})
+			out = append(out, Reason{Source: why.Text, Score: points, Text: t.describeContribution(why, points)})
 		}
 	}
 	for _, why := range n.Against {
@@ -134,7 +134,7 @@ func (t *reporter) reasons(e scheduler.Explanation, n scheduler.NodeExplanation)
 }
 
 // describeContribution describes one contribution to a score, such as "location web-on-a 100".
-func (t *reporter) describeContribution(e scheduler.Explanation, why placement.Reason, points string) string {
+func (t *reporter) describeContribution(why placement.Reason, points string) string {
 	switch why.Kind {
 	case placement.ByLocation:
 		return "location " + why.ID + " " + points

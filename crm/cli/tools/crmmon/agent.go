@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/cli"
 	"systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/view/display"
@@ -66,7 +65,7 @@ func (m *monitor) runAgent(ctx context.Context, node, rsc string, op command.Ope
 }
 
 // background starts this program again in the background, without --daemonize, and writes the PID file.
-func (r *request) background(stdio *cli.IO, args []string) error {
+func (r *request) background(args []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err

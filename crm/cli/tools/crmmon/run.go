@@ -50,7 +50,7 @@ func execute(ctx context.Context, stdio *cli.IO, args []string, daemon *Daemon) 
 		cmdline.Version(stdio)
 		return 0
 	case r.detach:
-		err = r.background(stdio, args)
+		err = r.background(args)
 	default:
 		m := &monitor{request: r, stdio: stdio, source: source.Open(stdio.Getenv), command: command, daemon: daemon}
 		err = m.run(ctx)

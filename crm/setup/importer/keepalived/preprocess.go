@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -286,9 +287,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 		return p.configID, p.configID != ""
 	case "_RANDOM":
 		from, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
-		if from == "" {
-			from = "0"
-		}
+		from = cmp.Or(from, "0")
 		p.report.Changed(at, "keepalived gave ${%s} a new random value at each start; the import always uses %s", name, from)
 		return from, true
 	}

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -207,9 +208,7 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			a.broadcast = value
 		case "label":
 			_, a.label, _ = strings.Cut(value, ":")
-			if a.label == "" {
-				a.label = value
-			}
+			a.label = cmp.Or(a.label, value)
 		case "scope":
 			if value != "global" {
 				t.report.Changed(s.at, "the scope option is left out: the scope is derived from the type of the address")
