@@ -50,10 +50,11 @@ func (a *deviceWaits) execute(ctx context.Context, agent restoring, op resources
 	res := agent.Execute(ctx, op)
 	var err error
 	needsAdministrator := op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"
+	startOrMonitor := start || op.Action == resources.ActionMonitor
 	switch failed := res.Failed(op); {
 	case failed && needsAdministrator: // such a failure must not be cleared automatically
 		os.Remove(a.file(op))
-	case failed && (start || op.Action == resources.ActionMonitor) && (unusableBefore || deviceUnusable()):
+	case failed && startOrMonitor && (unusableBefore || deviceUnusable()):
 		err = a.save(op)
 	case !failed && start: // refresh an existing record, because the parameters may now name another device
 		if _, statErr := os.Stat(a.file(op)); statErr == nil {

@@ -249,7 +249,7 @@ func (s server) monitor(ctx context.Context, hangCheck hangcheck.Server) error {
 		if !hangCheck.Op.IsProbe() {
 			status = func(ctx context.Context) error { return probeWorker(ctx, master, web.Address(base)) }
 		}
-		return hangCheck.Ping(ctx, hangcheck.Most(ctx), status)
+		return hangCheck.Ping(ctx, hangcheck.LongRound(ctx), status)
 	}
 	return hangCheck.ProbeAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
 		if !thorough {

@@ -232,7 +232,8 @@ func (s Spec) validate() error {
 	if s.User == "" && (s.PasswordFile != "" || s.PasswordEnv != "") {
 		problem("user", "required when a password is set")
 	}
-	if s.User == "" && (s.Kind == MySQL || s.Kind == PgSQL) && (s.Database != "" || s.Query != "") {
+	isSQL := s.Kind == MySQL || s.Kind == PgSQL
+	if s.User == "" && isSQL && (s.Database != "" || s.Query != "") {
 		problem("user", "required when the database or query option is set")
 	}
 	if !s.TLS && (s.SNI != "" || s.Verify || s.CAFile != "") {

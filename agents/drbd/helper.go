@@ -46,7 +46,7 @@ func (t Tools) checkHelper() error {
 	if err == nil && filepath.IsAbs(helper) && filepath.Base(helper) != "true" {
 		return nil
 	}
-	return ocferr.Lastingf(`the kernel cannot run DRBD's fence-peer handler, because its helper %q is not drbdadm; `+
+	return ocferr.NeedsAdminf(`the kernel cannot run DRBD's fence-peer handler, because its helper %q is not drbdadm; `+
 		`run "printf %s >%s", and correct usermode_helper in /etc/modprobe.d`,
 		helper, t.Adm, helperParameter)
 }

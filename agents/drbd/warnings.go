@@ -28,7 +28,7 @@ const reviewTimeout = 10 * time.Second
 // warning returns the most serious warning, or nil. A probe reports only suspended I/O, since its result stays on record.
 func (m mirror) warning(ctx context.Context, s State) error {
 	if s.Promoted() && slices.Contains(s.Suspended, "user") {
-		return ocferr.Lastingf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
+		return ocferr.NeedsAdminf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
 	}
 	if m.op.IsProbe() {
 		return nil
@@ -73,14 +73,14 @@ func (s State) fault(name string) error {
 	}
 	switch {
 	case slices.ContainsFunc(own, detached):
-		return ocferr.Lastingf(`the mirror %s has lost its local disk (Diskless); repair the disk, then run "drbdadm attach %[1]s" on this node`, name)
+		return ocferr.NeedsAdminf(`the mirror %s has lost its local disk (Diskless); repair the disk, then run "drbdadm attach %[1]s" on this node`, name)
 	case s.Alone, !mirrored:
-		return ocferr.Lastingf(`%s is disconnected (StandAlone); run "drbdadm connect %s" on this node. `+
+		return ocferr.NeedsAdminf(`%s is disconnected (StandAlone); run "drbdadm connect %s" on this node. `+
 			`If it disconnects again, see "Repair a split brain" in %s`, mirror, name, manual)
 	case anyLink(off):
 		return fmt.Errorf("%s has no connection to its peer (Connecting); check that DRBD is up there and that no firewall blocks its TCP port", mirror)
 	case slices.ContainsFunc(peers, detached):
-		return ocferr.Lastingf(`%s has no disk on its peer (Diskless); repair that disk, then run "drbdadm attach %s" there`, mirror, name)
+		return ocferr.NeedsAdminf(`%s has no disk on its peer (Diskless); repair that disk, then run "drbdadm attach %s" there`, mirror, name)
 	case anyLink("PausedSyncS", "PausedSyncT"):
 		return fmt.Errorf(`%s is behind, and its resync is paused (PausedSync); "drbdadm resume-sync %s" on both nodes resumes it`, mirror, name)
 	case anyLink("SyncTarget", "StartingSyncT", "WFBitMapT", "WFSyncUUID"):
@@ -94,7 +94,7 @@ func (s State) fault(name string) error {
 	case badPeerDisk != "":
 		return fmt.Errorf("%s is not syncing, although the peer's disk is %s; see %s", mirror, badPeerDisk, manual)
 	case slices.Contains(s.Suspended, "user"):
-		return ocferr.Lastingf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
+		return ocferr.NeedsAdminf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
 	}
 	if err := s.promotionBlocker(); err != nil {
 		return fmt.Errorf("%s cannot be promoted: %v", mirror, err)
@@ -116,7 +116,7 @@ func firstExcept(words []string, good ...string) string {
 func (m mirror) review(ctx context.Context) error {
 	file, err := m.startable(ctx)
 	if err != nil {
-		return ocferr.Lastingf(`the next start or promotion of %s would fail: %v; correct that, then run "drbdadm adjust %[1]s"`, m.name, err)
+		return ocferr.NeedsAdminf(`the next start or promotion of %s would fail: %v; correct that, then run "drbdadm adjust %[1]s"`, m.name, err)
 	}
 	live, err := m.settings(ctx, m.name)
 	if err != nil {
@@ -126,15 +126,15 @@ func (m mirror) review(ctx context.Context) error {
 	const unsafe = `the mirror %s can lose acknowledged writes with "%s %s"; set "%[2]s %[4]s" in its resource file, ` +
 		`then run "drbdadm adjust %[1]s", on both nodes`
 	if protocol := firstExcept(both.values("protocol"), "C"); protocol != "" {
-		return ocferr.Lastingf(unsafe, m.name, "protocol", protocol, "C")
+		return ocferr.NeedsAdminf(unsafe, m.name, "protocol", protocol, "C")
 	}
 	if policy := firstExcept(both.values("on-congestion"), "block"); policy != "" {
-		return ocferr.Lastingf(unsafe, m.name, "on-congestion", policy, "block")
+		return ocferr.NeedsAdminf(unsafe, m.name, "on-congestion", policy, "block")
 	}
 	fencing := firstExcept(both.values("fencing"), "resource-and-stonith")
 	hasQuorum := firstExcept(live.values("quorum"), "off") != "" // in DRBD 9 it takes the place of fencing
 	if fencing != "" && !hasQuorum && m.clusterFences(ctx) {
-		return ocferr.Lastingf("the cluster has fencing, but "+unsafe, m.name, "fencing", fencing, "resource-and-stonith")
+		return ocferr.NeedsAdminf("the cluster has fencing, but "+unsafe, m.name, "fencing", fencing, "resource-and-stonith")
 	}
 	if file.values("fence-peer") == nil {
 		return nil

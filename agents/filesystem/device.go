@@ -86,7 +86,8 @@ func (c config) hasTag(ctx context.Context, path string) (bool, error) {
 func udevEscape(s string) string {
 	var b strings.Builder
 	for _, r := range []byte(s) {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r >= 0x80 || strings.IndexByte("#+-.:=@_", r) >= 0 {
+		alphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+		if alphanumeric || r >= 0x80 || strings.IndexByte("#+-.:=@_", r) >= 0 {
 			b.WriteByte(r)
 		} else {
 			fmt.Fprintf(&b, `\x%02x`, r)

@@ -15,9 +15,9 @@ func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.M
 	const lost = "%s is mounted without the configured option %s, so a power failure can lose acknowledged writes; run %q"
 	switch c.unsynced(m) {
 	case "sync":
-		return ocferr.Lastingf(lost, c.dir, "sync", "mount -o remount,sync "+c.dir)
+		return ocferr.NeedsAdminf(lost, c.dir, "sync", "mount -o remount,sync "+c.dir)
 	case "dirsync": // a remount does not change it
-		return ocferr.Lastingf(lost, c.dir, "dirsync", "crm resource restart "+cmp.Or(op.Instance, op.Resource))
+		return ocferr.NeedsAdminf(lost, c.dir, "dirsync", "crm resource restart "+cmp.Or(op.Instance, op.Resource))
 	}
 	return ocferr.NextStart(a.validate(ctx, c, op))
 }

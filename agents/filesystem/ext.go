@@ -73,7 +73,7 @@ func (c config) recordedErrors(m mounts.Mount, resource string) error {
 	if err != nil || strings.TrimSpace(string(count)) == "0" {
 		return nil
 	}
-	return ocferr.Lastingf(`the kernel has recorded errors in the file system %s; see "journalctl -k", then run `+
+	return ocferr.NeedsAdminf(`the kernel has recorded errors in the file system %s; see "journalctl -k", then run `+
 		`"crm resource restart %s" to check it. If this warning stays, stop the resource and run "e2fsck -f %s"`,
 		c.dir, resource, m.Source)
 }

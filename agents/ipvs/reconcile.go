@@ -207,8 +207,9 @@ func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) er
 
 // daemonMatches reports whether a running sync daemon has the wanted settings. Unset ones match any value.
 func daemonMatches(have, want table.Daemon) bool {
-	return have.Interface == want.Interface && have.ID == want.ID &&
-		(want.MaxLen == 0 || have.MaxLen == want.MaxLen) && (!want.Group.IsValid() || have.Group == want.Group)
+	lengthMatches := want.MaxLen == 0 || have.MaxLen == want.MaxLen
+	groupMatches := !want.Group.IsValid() || have.Group == want.Group
+	return have.Interface == want.Interface && have.ID == want.ID && lengthMatches && groupMatches
 }
 
 // syncSettings sets the sysctls that the configuration needs, and restores those that it no longer needs.
@@ -274,7 +275,8 @@ func (k *reconciler) syncTimeouts() error {
 			return err
 		}
 	}
-	if (want.TCP == 0 || want.TCP == have.TCP) && (want.TCPFin == 0 || want.TCPFin == have.TCPFin) && (want.UDP == 0 || want.UDP == have.UDP) {
+	satisfied := func(want, have time.Duration) bool { return want == 0 || want == have }
+	if satisfied(want.TCP, have.TCP) && satisfied(want.TCPFin, have.TCPFin) && satisfied(want.UDP, have.UDP) {
 		return nil
 	}
 	return k.kernel.SetTimeouts(want)

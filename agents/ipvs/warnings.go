@@ -43,7 +43,7 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 		switch {
 		case st.Role != control.Active:
 			if !hasServer && failed != nil {
-				unserved = append(unserved, ocferr.Lastingf("the standby director has no live server for %s%s", v.Service, describe(failed)))
+				unserved = append(unserved, ocferr.NeedsAdminf("the standby director has no live server for %s%s", v.Service, describe(failed)))
 			}
 		case !hasServer && v.Sorry == "":
 			onlyStarting = onlyStarting && v.Settling && failed == nil && !slices.ContainsFunc(v.Servers, isDownOutsideCluster)

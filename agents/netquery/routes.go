@@ -194,10 +194,12 @@ func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []R
 
 func (q Routes) selects(r Route) bool {
 	onDevice := func(h Hop) bool { return h.Device == q.Device }
-	return FamilyOf(r.To.Addr()) == q.Family &&
-		(q.Table == 0 || r.Table == q.Table) &&
-		(q.Protocol == 0 || r.Protocol == q.Protocol) &&
-		(q.Device == 0 || onDevice(r.Hop) || slices.ContainsFunc(r.Multipath, onDevice))
+	tableMatches := q.Table == 0 || r.Table == q.Table
+	protocolMatches := q.Protocol == 0 || r.Protocol == q.Protocol
+	if FamilyOf(r.To.Addr()) != q.Family || !tableMatches || !protocolMatches {
+		return false
+	}
+	return q.Device == 0 || onDevice(r.Hop) || slices.ContainsFunc(r.Multipath, onDevice)
 }
 
 // parseRoute reads a struct rtmsg and its attributes. The route refers to b.

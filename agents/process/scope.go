@@ -50,7 +50,8 @@ const maxScopeStem = 200
 func scopeName(mark string, packaged bool) string {
 	var stem strings.Builder
 	for _, c := range []byte(mark[strings.LastIndexByte(mark, '/')+1:]) {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte(":_.-", c) >= 0 {
+		alphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		if alphanumeric || strings.IndexByte(":_.-", c) >= 0 {
 			stem.WriteByte(c)
 		} else {
 			fmt.Fprintf(&stem, `\x%02x`, c)

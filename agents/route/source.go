@@ -126,7 +126,9 @@ func (s source) findQuickly() (sourceState, error) {
 
 func (s source) selects(r netquery.Route) bool {
 	single := r.Type == unix.RTN_UNICAST && r.Multipath == nil
-	return single && (s.proto < 0 || int(r.Protocol) == s.proto) && (s.metric < 0 || r.Metric == s.metric)
+	protocolMatches := s.proto < 0 || int(r.Protocol) == s.proto
+	metricMatches := s.metric < 0 || r.Metric == s.metric
+	return single && protocolMatches && metricMatches
 }
 
 // stateFrom keeps the matching ones of the routes, and looks up the address (preferably not on lo) and its subnet's route.

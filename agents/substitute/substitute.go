@@ -104,17 +104,18 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	file := ClaimFile(a.Dir, cmp.Or(original, own.Resource))
 	held, err := readClaim(file)
 	claimed := held != claim{}
-	displaced := claimed && held.resembles(own)
+	isOriginal := original == ""
+	displaced := claimed && held.resembles(own) // the agent would mistake the claimant's server for this resource's
 	switch {
-	case op.Action == resources.ActionValidateAll, original == "" && !displaced:
+	case op.Action == resources.ActionValidateAll, isOriginal && !displaced: // no claim is in the way
 		return a.Watcher.Execute(ctx, op)
 	case err != nil:
 		return ocferr.Result(ctx, err)
-	case claimed && held.Resource == own.Resource:
+	case claimed && held.Resource == own.Resource: // this substitute was started here
 		return a.whileClaimed(ctx, op, file)
-	case claimed:
+	case claimed: // another resource has taken the place
 		return absent(op, held.Resource+" runs in its place on this node")
-	case op.Action == resources.ActionStart:
+	case op.Action == resources.ActionStart: // a substitute starts, and nobody has claimed the place yet
 		return a.claimAndStart(ctx, op, file)
 	}
 	return absent(op, "it has not been started on this node")
@@ -131,6 +132,7 @@ func absent(op resources.Op, why string) resources.Result {
 	return resources.Result{Code: resources.NotRunning, Reason: why}
 }
 
+// claimAndStart starts a substitute. It first makes sure that nothing runs in its place, and writes the claim file.
 func (a Agent) claimAndStart(ctx context.Context, op resources.Op, file string) resources.Result {
 	probe := op
 	probe.Action = resources.ActionMonitor
@@ -154,6 +156,7 @@ func (a Agent) claimAndStart(ctx context.Context, op resources.Op, file string) 
 	return a.whileClaimed(ctx, op, file)
 }
 
+// whileClaimed runs an operation of the substitute that holds the claim. A successful stop releases the claim.
 func (a Agent) whileClaimed(ctx context.Context, op resources.Op, file string) resources.Result {
 	if op.Action != resources.ActionStop {
 		return a.unlessSilent(ctx, op)

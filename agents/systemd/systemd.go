@@ -347,5 +347,5 @@ func (a *Agent) outdated(st State) error {
 	if file == "" || a.cfg.installing() {
 		return nil
 	}
-	return ocferr.Lastingf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
+	return ocferr.NeedsAdminf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
 }

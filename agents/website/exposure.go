@@ -33,7 +33,7 @@ func (s site) checkRoot(ctx context.Context, front pagecheck.Page) error {
 	if err != nil || page.Status == http.StatusForbidden || page.Status == http.StatusNotFound {
 		return err
 	}
-	return ocferr.Lastingf("the web server publishes all of %s, including private files; make %s/ the document root "+
+	return ocferr.NeedsAdminf("the web server publishes all of %s, including private files; make %s/ the document root "+
 		"(with lamp-pair: crm template lamp-pair --update webroot=%[2]s)", s.directory, public)
 }
 

@@ -285,7 +285,7 @@ func (s site) checkDatabase(ctx context.Context) error {
 	case err != nil:
 		return ocferr.Outage(ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err))
 	case !hasSite:
-		return ocferr.Outage(ocferr.Lastingf("database %q has no site; restore it, or restart this resource with install=true", s.db.name))
+		return ocferr.Outage(ocferr.NeedsAdminf("database %q has no site; restore it, or restart this resource with install=true", s.db.name))
 	}
 	return nil
 }

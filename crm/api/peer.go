@@ -111,7 +111,8 @@ type Access struct {
 // limits reports whether the access lists apply to a peer. They always apply to console accounts, and never to root, the daemon's
 // user and hacluster. They do not apply to another node, which has already checked the requests that it forwards.
 func (a Access) limits(p Peer) bool {
-	return p.Account || a.CIB != nil && p.Node == "" && p.UID != 0 && p.UID != a.UID && p.User != "hacluster"
+	privileged := p.UID == 0 || p.UID == a.UID || p.User == "hacluster"
+	return p.Account || a.CIB != nil && p.Node == "" && !privileged
 }
 
 // Allows reports whether a peer may use the API. It reads the members of the group from the system each time, so a change needs

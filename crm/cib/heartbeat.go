@@ -100,8 +100,10 @@ func currentName(name string) string {
 
 // isDefault reports whether an option has its default value, and can be dropped.
 func isDefault(name, value string) bool {
-	on, truth := ParseBool(value)
-	return value == "default" || value == "#default" || name == "collocated" && truth && on || name == "restart-type" && value == "ignore"
+	on, isBool := ParseBool(value)
+	saysDefault := value == "default" || value == "#default"
+	equalsDefault := name == "collocated" && isBool && on || name == "restart-type" && value == "ignore"
+	return saysDefault || equalsDefault
 }
 
 // property gives a cluster option its current name. It leaves names with capital letters alone, because agents define those.

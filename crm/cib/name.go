@@ -33,7 +33,8 @@ func isName(b []byte) bool {
 
 var asciiName = func() (t [utf8.RuneSelf]bool) {
 	for c := range t {
-		t[c] = 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == ':' || c == '-' || c == '.'
+		alphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		t[c] = alphanumeric || c == '_' || c == ':' || c == '-' || c == '.'
 	}
 	return t
 }()

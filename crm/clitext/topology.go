@@ -44,5 +44,5 @@ func (d *Draft) sameTarget(a, b *cib.Element) bool {
 		return slices.ContainsFunc(d.section("nodes"), func(n *cib.Element) bool { return n.Get("uname") == name })
 	}
 	x, y := a.Get("target"), b.Get("target")
-	return x == y || strings.EqualFold(x, y) && !(isNode(x) && isNode(y))
+	return x == y || strings.EqualFold(x, y) && (!isNode(x) || !isNode(y)) // two nodes may differ only in case
 }

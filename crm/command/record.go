@@ -171,7 +171,11 @@ func (r NodeRecord) Dismissed() bool { return r.Exists() && r.state.Get("expecte
 // Silent reports whether nothing runs on the node: it was never seen, it has left, or its loss is proven. Such a node has had no
 // orders since, because a DC records a node as online before it orders anything there.
 func (r NodeRecord) Silent() bool {
-	return !r.Exists() || !model.ReadPresence(r.state).Member && !r.Online && !r.Expected && !r.Unproven && !r.Behind
+	if !r.Exists() {
+		return true
+	}
+	mayRunResources := model.ReadPresence(r.state).Member || r.Online || r.Expected || r.Unproven || r.Behind
+	return !mayRunResources
 }
 
 // Gone reports whether the node runs nothing that the cluster manages: it is [NodeRecord.Silent], or it has shut down and left

@@ -7,16 +7,21 @@ import (
 	"systole/crm/lease"
 )
 
-// This file stores a node's watchdog timeout and its ride-out, the extra time for which the node may survive a silent DC. An
-// older DC knows only the attribute watchdog, and waits twice its value. So that attribute has the timeout plus half of the
-// ride-out.
+// This file stores a node's watchdog timeout and its ride-out, the extra time for which the node may survive a silent DC.
+// A timeout of 10s with a ride-out of 9s is stored in two node attributes:
+//
+//	watchdog           15.5s    the timeout plus half of the ride-out (with a margin for clock drift)
+//	watchdog-ride-out  10s 9s   the two plain values
+//
+// A DC of an older release reads only the first, and waits twice that long, which covers the whole ride-out.
 
-// attrWatchdogRideOut has the plain timeout and the ride-out, separated by a space. It is ignored unless they match the attribute
-// watchdog, because a node that was downgraded rewrites only that attribute.
+// attrWatchdogRideOut is ignored unless it agrees with the attribute watchdog, because a downgraded node rewrites only that one.
 const attrWatchdogRideOut = "watchdog-ride-out"
 
+// watchdogTotal returns the value of the attribute watchdog.
 func watchdogTotal(timeout, rideOut time.Duration) time.Duration {
-	return timeout + (lease.Stretch(rideOut) / 2).Round(time.Millisecond)
+	withClockDrift := lease.Stretch(rideOut)
+	return timeout + (withClockDrift / 2).Round(time.Millisecond)
 }
 
 // SetPatientWatchdog is [SetWatchdog] for a node that may add up to rideOut to the timeout.

@@ -155,7 +155,8 @@ func (h *Health) Due(now time.Duration, node string) bool {
 	n := h.node(node)
 	wanted := n.checkBegan < n.checkRequiredAt
 	repeat := (n.recheck || n.failingSince > 0) && now-n.checkBegan >= h.timing.Patience/4
-	if n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.checkRequiredAt || !wanted && !repeat {
+	mustWait := n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.checkRequiredAt
+	if mustWait || !wanted && !repeat {
 		return false
 	}
 	n.checking, n.recheck, n.checkBegan = true, false, now

@@ -12,8 +12,8 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file protects unmanaged resources, which nobody would start again, from being stopped at the end of the lease, and
-// warns if they were stopped anyway. See "Unmanaged resources" in crm/node/leaseholder/DESIGN.md.
+// A node stops its resources when its lease (its permission to run them) ends, but nobody would start an unmanaged one again.
+// This file finds out whether a node runs only unmanaged resources, so that they can be spared, and warns if any were stopped.
 
 // unmanaged knows which resources on this node the cluster leaves alone.
 type unmanaged struct {
@@ -26,9 +26,9 @@ type unmanaged struct {
 	stopped map[string]bool
 }
 
-// only reports whether resources are active here, and all are unmanaged or the node is in maintenance. Fence devices do not
-// count.
-func (u *unmanaged) only(active []*executor.Active) (only bool) {
+// runsOnlyUnmanaged reports whether this node runs at least one resource, and the cluster manages none of them. A node in
+// maintenance has no managed resources. Fence devices are ignored.
+func (u *unmanaged) runsOnlyUnmanaged(active []*executor.Active) (foundUnmanaged bool) {
 	c := u.cib()
 	for _, a := range active {
 		switch {
@@ -36,10 +36,10 @@ func (u *unmanaged) only(active []*executor.Active) (only bool) {
 		case u.config.isManaged(c, a.ID):
 			return u.config.inMaintenance(c, u.name)
 		default:
-			only = true
+			foundUnmanaged = true
 		}
 	}
-	return only
+	return foundUnmanaged
 }
 
 // stoppedByLease reports whether a result shows an unmanaged instance that was stopped because the lease ended. It keeps state,
@@ -61,7 +61,8 @@ func (u *unmanaged) warnings() (out []string) {
 	for r := range command.Records(c) {
 		var ids []string
 		for h := range r.Histories() {
-			if last := h.Last(); last.StoppedByLease() && last.Stopped() && !u.config.isManaged(c, h.Resource()) && !handledSince(c, h) {
+			stoppedByLease := h.Last().StoppedByLease() && h.Last().Stopped()
+			if stoppedByLease && !u.config.isManaged(c, h.Resource()) && !handledSince(c, h) {
 				ids = append(ids, h.Resource())
 			}
 		}
@@ -77,7 +78,8 @@ func (u *unmanaged) warnings() (out []string) {
 func handledSince(c *cib.CIB, h command.History) bool {
 	return slices.ContainsFunc(slices.Collect(command.Records(c)), func(r command.NodeRecord) bool {
 		last := r.History(h.Resource()).Last()
-		return last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease() && !last.Changed().Before(h.Last().Changed())
+		byCluster := last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease()
+		return byCluster && last.Changed().Compare(h.Last().Changed()) >= 0
 	})
 }
 

@@ -155,7 +155,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
 	n.heartbeater = &heartbeater{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, mode: n.mode,
 		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
-		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
+		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.runsOnlyUnmanaged(n.exec.Active()) },
 		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
 		post: post, changed: changed.Ring, heard: heard, next: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,

@@ -174,8 +174,8 @@ func (w *mutableCIB) operate(a *transition.Action, name string, fail []OpSpec) S
 // requestedFailure finds the failure that was requested for an action. The resource's instance number is optional.
 func requestedFailure(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
 	for _, f := range fail {
-		if f.Task == a.Task && f.Interval == a.Interval() && f.Node == a.Node && f.RC != a.TargetRC() &&
-			(f.Resource == a.Resource.ID || f.Resource == a.Resource.LongID) {
+		sameOperation := f.Task == a.Task && f.Interval == a.Interval() && f.Node == a.Node
+		if sameOperation && f.RC != a.TargetRC() && (f.Resource == a.Resource.ID || f.Resource == a.Resource.LongID) {
 			return f, true
 		}
 	}

@@ -107,8 +107,9 @@ func (ev *Evaluator) blocks(r ResID, n NodeID, entry *cib.Element) bool {
 	blocks := func(entry *cib.Element) bool {
 		e := readEntry(entry)
 		op := effective.FindOp(rsc.Config, string(e.task), e.interval, true)
-		return op != nil && strings.EqualFold(op.Source.Get("on-fail"), "block") &&
-			e.valid() && !e.running() && (e.status != resources.StatusDone || e.code != e.expected)
+		blocksOnFailure := op != nil && strings.EqualFold(op.Source.Get("on-fail"), "block")
+		failed := e.status != resources.StatusDone || e.code != e.expected
+		return blocksOnFailure && e.valid() && !e.running() && failed
 	}
 	if entry != nil {
 		return blocks(entry)

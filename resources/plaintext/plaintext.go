@@ -128,7 +128,8 @@ func Comment(s string) string {
 
 // control reports whether a character is a control character, which no text should have.
 func control(r rune) bool {
-	return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
+	whitespace := r == '\t' || r == '\n' || r == '\r'
+	return r < ' ' && !whitespace || r == 0xfffe || r == 0xffff
 }
 
 // decodeWindows1252 decodes the bytes that are not valid UTF-8 as Windows-1252.

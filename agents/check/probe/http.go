@@ -60,7 +60,10 @@ func (q *request) needsRest(body []byte, mayContinue bool) bool {
 	if q.NoRegex != nil {
 		return !q.NoRegex.Match(body)
 	}
-	return q.Digest.Algorithm != "" || q.Regex != nil && !(mayContinue && q.Regex.Match(body))
+	if q.Digest.Algorithm != "" { // a digest covers the whole body
+		return true
+	}
+	return q.Regex != nil && (!mayContinue || !q.Regex.Match(body))
 }
 
 func (q *request) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -28,7 +28,7 @@ func Probe(ctx context.Context, network, address string) error {
 func (s Server) ProbeAndAsk(ctx context.Context, network, address string, pages Question) error {
 	return ocferr.Worst(
 		func() error { return s.probeAddress(ctx, network, address) },
-		func() error { return s.Page(ctx, Most(ctx), pages) },
+		func() error { return s.Page(ctx, LongRound(ctx), pages) },
 	)
 }
 
@@ -38,7 +38,7 @@ func (s Server) probeAddress(ctx context.Context, network, address string) error
 	if address == "" || s.Op.IsProbe() {
 		return nil
 	}
-	return s.Ping(ctx, Most(ctx), func(ctx context.Context) error {
+	return s.Ping(ctx, LongRound(ctx), func(ctx context.Context) error {
 		if err := Probe(ctx, network, address); Unanswered(err) {
 			return err
 		}

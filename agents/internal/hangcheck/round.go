@@ -24,8 +24,8 @@ func Round(params map[string]string, usual time.Duration) (time.Duration, error)
 	return length, nil
 }
 
-// Most returns a round length of 3/4 of the operation's remaining time, but at least [Brief].
-func Most(ctx context.Context) time.Duration { return max(Brief, remaining(ctx)*3/4) }
+// LongRound returns a round length of 3/4 of the operation's remaining time, but at least [Brief].
+func LongRound(ctx context.Context) time.Duration { return max(Brief, remaining(ctx)*3/4) }
 
 func remaining(ctx context.Context) time.Duration {
 	if end, bounded := ctx.Deadline(); bounded {

@@ -124,7 +124,8 @@ func scopeOf(dir string) (s scope) {
 
 func (t Table) remote(dir string) bool {
 	return slices.ContainsFunc(t, func(m Mount) bool {
-		return (m.Type == "nfs" || m.Type == "nfs4" || m.Type == "9p") && (Under(m.Point, dir) || Under(dir, m.Point))
+		overNetwork := m.Type == "nfs" || m.Type == "nfs4" || m.Type == "9p"
+		return overNetwork && (Under(m.Point, dir) || Under(dir, m.Point))
 	})
 }
 

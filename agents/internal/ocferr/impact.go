@@ -30,7 +30,7 @@ func Outage(err error) error { return WithImpact(resources.ImpactOutage, err) }
 
 // Advisef returns a warning that needs an administrator, but does not endanger a failover.
 func Advisef(format string, args ...any) error {
-	return WithImpact(resources.ImpactAdvisory, Lastingf(format, args...))
+	return WithImpact(resources.ImpactAdvisory, NeedsAdminf(format, args...))
 }
 
 func mostSevere(impacts []resources.Impact) resources.Impact {

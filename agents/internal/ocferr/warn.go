@@ -58,7 +58,7 @@ func Warnings(errs ...error) error {
 		all = busy{all, degree}
 	}
 	if needsPerson(errors.Join(errs...)) {
-		return Lastingf("%w", all)
+		return NeedsAdminf("%w", all)
 	}
 	return all
 }
@@ -68,8 +68,8 @@ type lasting struct{ error }
 
 func (l lasting) Unwrap() error { return l.error }
 
-// Lastingf returns a Degraded warning that lasts until an administrator acts.
-func Lastingf(format string, args ...any) error {
+// NeedsAdminf returns a Degraded warning that lasts until an administrator acts.
+func NeedsAdminf(format string, args ...any) error {
 	return lasting{Errorf(resources.Degraded, format, args...)}
 }
 
@@ -102,7 +102,7 @@ func NextStart(blocker error) error {
 	if blocker == nil {
 		return nil
 	}
-	return Lastingf("the next start would fail: %w", blocker)
+	return NeedsAdminf("the next start would fail: %w", blocker)
 }
 
 // Worst runs checks until one fails or finds the server busy. If none does, it returns the first warning among their errors.

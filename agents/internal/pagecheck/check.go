@@ -20,7 +20,7 @@ import (
 	"systole/resources"
 )
 
-// This file says what is wrong with a page.
+// This file checks a website's front page for a monitor, and turns what it finds into an outage or a warning.
 
 const (
 	// settleTime outlasts the 2 to 3 s for which PHP's opcache goes on using a file that has changed.
@@ -29,7 +29,7 @@ const (
 	checkTimeout = 15 * time.Second
 )
 
-// Server describes the web server to package hangcheck. It belongs to another resource, so its silence fails no page check.
+// Server describes the web server to package hangcheck. If the server hangs, its own resource fails, and the page check does not.
 func (s Site) Server(dir string, op resources.Op) hangcheck.Server {
 	return hangcheck.Server{Dir: dir, Op: op, Kind: hangcheck.Watched, Address: cmp.Or(s.FPM, s.Address)}
 }
@@ -37,12 +37,14 @@ func (s Site) Server(dir string, op resources.Op) hangcheck.Server {
 // Check runs a check of pages, and repeats it after settleTime if it fails. It never abandons a slow page to ask again:
 // PHP goes on rendering that page, so each attempt would be slower than the one before.
 func Check(ctx context.Context, server hangcheck.Server, check hangcheck.Question) error {
+	timeout := min(checkTimeout, hangcheck.LongRound(ctx))
 	if wasDown(server) { // the previous monitor saw an outage too, so a retry would only cost time
-		return server.Page(ctx, min(checkTimeout, hangcheck.Most(ctx)), check)
+		return server.Page(ctx, timeout, check)
 	}
-	return server.Page(ctx, min(checkTimeout, hangcheck.Most(ctx)), func(ctx context.Context) error { return retryAfterSettling(ctx, check) })
+	return server.Page(ctx, timeout, func(ctx context.Context) error { return retryAfterSettling(ctx, check) })
 }
 
+// retryAfterSettling runs check. If that fails within settleTime, it waits until settleTime is over, and runs check once more.
 func retryAfterSettling(ctx context.Context, check hangcheck.Question) error {
 	settling, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
@@ -142,9 +144,9 @@ func (p Page) Failure(name string) error {
 func (s Site) Warning(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
-		return ocferr.Lastingf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
+		return ocferr.NeedsAdminf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
 	}
-	return ocferr.Warnings(s.newRefusal(front), certificateWarning(host, front, now))
+	return ocferr.Warnings(s.forbiddenWarning(front), certificateWarning(host, front, now))
 }
 
 // certificateWarning checks a certificate's name and chain. The daemon reports its expiry, as for any virtual IP.
@@ -154,7 +156,7 @@ func certificateWarning(host string, front Page, now time.Time) error {
 	case c == nil, now.After(c.NotAfter):
 		return nil
 	case c.VerifyHostname(host) != nil:
-		return ocferr.Lastingf("the web server's certificate is not valid for %s; get one for that name", host)
+		return ocferr.NeedsAdminf("the web server's certificate is not valid for %s; get one for that name", host)
 	}
 	if err := Distrust(c, front.Issuers, now); err != nil {
 		return ocferr.Advisef("clients may reject the certificate of %s: %w", host, err)

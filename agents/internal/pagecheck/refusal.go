@@ -67,8 +67,8 @@ func (s Site) lostIndex(front Page) error {
 	return fmt.Errorf("the front page has status %d, and %s is missing; restore the site's files", front.Status, expected)
 }
 
-// newRefusal warns of status 403 on a page that used to work. It is no outage, because the owner may have restricted access.
-func (s Site) newRefusal(front Page) error {
+// forbiddenWarning warns of status 403 on a page that used to work. It is no outage, because the owner may have restricted access.
+func (s Site) forbiddenWarning(front Page) error {
 	if _, ever := s.served(); !ever || front.Status != http.StatusForbidden {
 		return nil
 	}

@@ -111,7 +111,7 @@ func (s Server) Review(ctx context.Context, res resources.Result) resources.Resu
 	if warning == "" {
 		return res
 	}
-	return ocferr.Warn(s.Op, res, ocferr.Lastingf("%s", warning))
+	return ocferr.Warn(s.Op, res, ocferr.NeedsAdminf("%s", warning))
 }
 
 // review returns all warnings in one line.

@@ -77,12 +77,12 @@ func (s *service) alertIfChanged(state alertState, c Change) alertState {
 	return state
 }
 
-// settles reports whether a server or service is still within its settling time. If restart is true, that time begins again now.
-func (s *service) settles(id ServerID, restart bool) bool {
-	since, known := s.before.settles[id]
+// trackSettling reports whether a server or service is within its settling time. If restart is true, that time begins again now.
+func (s *service) trackSettling(id ServerID, restart bool) bool {
+	since, known := s.before.settlingSince[id]
 	if !known || restart {
 		since = s.in.Now
 	}
-	s.next.settles[id] = since
+	s.next.settlingSince[id] = since
 	return s.in.Now.Sub(since) < settling
 }

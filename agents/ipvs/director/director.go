@@ -52,7 +52,6 @@ func Checks(r config.Real) []check.Check {
 	return cs
 }
 
-// Decision is the result of [Director.Decide].
 type Decision struct {
 	Wanted []table.Virtual
 	Report []Virtual
@@ -73,13 +72,13 @@ type Hook struct {
 
 // Director holds the history that successive decisions need. It belongs to one goroutine, and its zero value is ready.
 type Director struct {
-	quorum  map[table.Key]bool      // whether each service had quorum at the last decision
-	up      map[ServerID]bool       // whether each server was up
-	alerted map[ServerID]alertState // what the last alert reported
-	leaving map[ServerID]time.Time  // since when a server has been draining
-	panics  map[table.Key]panicMode
-	settles map[ServerID]time.Time // when the settling time began, in either role
-	active  bool
+	quorum        map[table.Key]bool      // whether each service had quorum at the last decision
+	up            map[ServerID]bool       // whether each server was up
+	alerted       map[ServerID]alertState // what the last alert reported
+	leaving       map[ServerID]time.Time  // since when a server has been draining
+	panics        map[table.Key]panicMode
+	settlingSince map[ServerID]time.Time // when each settling time began; an ID without Addr stands for the whole service
+	active        bool
 }
 
 // panicMode is whether a service ignores its checks, and when it last stopped doing so.
@@ -88,7 +87,6 @@ type panicMode struct {
 	ended time.Time
 }
 
-// Decide makes the next decision.
 func (d *Director) Decide(in Inputs) Decision {
 	kernel := make(map[table.Key]table.Entry, len(in.Kernel))
 	for _, e := range in.Kernel {
@@ -104,7 +102,7 @@ func (d *Director) Decide(in Inputs) Decision {
 	next := Director{
 		quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, alerted: map[ServerID]alertState{},
 		leaving: map[ServerID]time.Time{}, panics: map[table.Key]panicMode{}, active: in.Active,
-		settles: map[ServerID]time.Time{},
+		settlingSince: map[ServerID]time.Time{},
 	}
 	for _, v := range in.Config.Virtuals {
 		s := service{cfg: v, in: in, kernel: kernel[v.Key], before: d, next: &next, dec: &dec}
@@ -150,7 +148,6 @@ type service struct {
 	report  Virtual
 }
 
-// server is one real server under consideration.
 type server struct {
 	config.Real
 	report *Server
@@ -186,7 +183,8 @@ func (s *service) decide() {
 		wanted.Servers[i].Forward = v.Forward.InKernel()
 	}
 	healthy := quorum && s.report.HasLiveServer()
-	s.report.Settling = s.settles(ServerID{Virtual: s.cfg.Key}, healthy) && !healthy
+	// A service that is new, or was healthy a moment ago, gets a short "settling" time to recover, and is reported as settling.
+	s.report.Settling = s.trackSettling(ServerID{Virtual: s.cfg.Key}, healthy) && !healthy
 	s.dec.Wanted = append(s.dec.Wanted, wanted)
 	s.dec.Report = append(s.dec.Report, s.report)
 	serves := slices.ContainsFunc(wanted.Servers, func(v table.Server) bool { return v.Weight > 0 })
@@ -230,7 +228,8 @@ func (s *service) evaluate(r config.Real, report *Server) server {
 		v.weight = st.Effective(v.weight, s.in.Now)
 	}
 	report.Drained = drainedBy(cluster, operator)
-	isNew := s.settles(ServerID{s.cfg.Key, r.Addr}, v.drain)
+	// A server that was just added or drained may still be starting, so it is excused for being down during the settling time.
+	isNew := s.trackSettling(ServerID{s.cfg.Key, r.Addr}, v.drain)
 	report.Excused = !v.up && (isNew || r.Quiet || base == 0)
 	report.State = StateDown
 	switch {

@@ -47,7 +47,8 @@ type linkAnswer struct {
 
 func clusterLink(ctx context.Context, c *shell.Call) (none linkAnswer, _ error) {
 	verb, args := c.Args[0], c.Args[1:]
-	valid := verb == "list" && len(args) == 0 || (verb == "add" || verb == "remove") && len(args) > 0
+	takesAddresses := verb == "add" || verb == "remove"
+	valid := verb == "list" && len(args) == 0 || takesAddresses && len(args) > 0
 	if !valid {
 		return none, exit.Errorf(exit.Usage, "usage: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
 	}

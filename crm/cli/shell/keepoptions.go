@@ -60,8 +60,8 @@ func mergeOptions(root, edited *cib.Element) (conf *cib.Element, notes []string)
 				name, value := nv.Get("name"), nv.Get("value")
 				existing := change.Find(old, change.Attr{Tag: tag, Name: name})
 				on, _ := cib.ParseBool(value)
-				weakensFencing := hasDevices && !on && options.Name(name) == options.Name("stonith-enabled") ||
-					keepsTakeover && name == "two-node-takeover"
+				disablesFencing := hasDevices && !on && options.Name(name) == options.Name("stonith-enabled")
+				weakensFencing := disablesFencing || keepsTakeover && name == "two-node-takeover"
 				switch p, _ := options.Property(name); {
 				case len(existing) == 0 && kind.statement == "property" && p.Default == value: // states the default
 					accepted = append(accepted, nv)

@@ -59,7 +59,8 @@ func (a *resourceCall) restart(p *program) error {
 	if _, err := p.src.Client(); err != nil {
 		return err
 	}
-	stop, top := stopByTargetRole(p, r.BaseID), &s.Resources[s.Top(r.Index)]
+	stop := stopByTargetRole(p, r.BaseID)
+	top := &s.Resources[s.Top(r.Index)] // the outermost group, clone or bundle, or the resource itself
 	// While a two-node cluster waits for a lost peer, target-role stops the resource only on this node, and a ban is refused.
 	if st, ok := p.src.WaitingPair(p.Ctx); ok {
 		a.node = cmp.Or(a.node, st.Node)
@@ -152,8 +153,8 @@ func (a *resourceCall) await(p *program, what string, unfinished func(*status.St
 func stopByTargetRole(p *program, id string) temporaryStop {
 	type savedRole struct {
 		owner    string
-		at       change.Attr
-		previous []change.Found
+		at       change.Attr    // where target-role was set
+		previous []change.Found // its earlier value, if it had one
 	}
 	var changed []savedRole
 	return temporaryStop{
@@ -163,10 +164,12 @@ func stopByTargetRole(p *program, id string) temporaryStop {
 			if e == nil {
 				return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
 			}
-			for _, id := range append(overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role"), id) {
-				owner, _ := change.Resource(root, id)
-				at := change.ResourceAttr("meta_attributes", id, "target-role").Target(effective.Read(root, p.now), owner, nil)
-				changed = append(changed, savedRole{id, at, change.Find(owner, at)})
+			membersWithRole := overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role")
+			for _, ownerID := range append(membersWithRole, id) {
+				owner, _ := change.Resource(root, ownerID)
+				targetRole := change.ResourceAttr("meta_attributes", ownerID, "target-role")
+				at := targetRole.Target(effective.Read(root, p.now), owner, nil)
+				changed = append(changed, savedRole{ownerID, at, change.Find(owner, at)})
 				next, _, _ := change.Set(owner, at, "Stopped")
 				root = change.With(root, owner, next)
 			}

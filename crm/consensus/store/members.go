@@ -14,7 +14,6 @@ import (
 
 // This file adds, promotes, demotes and removes raft servers.
 
-// Server is one raft server of the configuration.
 type Server struct {
 	ID    string // raft id: node name, slash, incarnation
 	Node  string
@@ -39,7 +38,6 @@ func (s *Store) OnlyVoter() bool {
 // Committed reports whether this node knows that its whole log is committed, and so the latest configuration too.
 func (s *Store) Committed() bool { return s.raft.CommitIndex() >= s.raft.LastIndex() }
 
-// voterIDs are the raft ids of the voters.
 func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 
 // members has the servers of a configuration. It is kept until the configuration changes, because every beat needs it.
@@ -58,8 +56,9 @@ func (s *Store) members() *members {
 	}
 	current := f.Configuration().Servers
 	known := s.known.Load()
-	// Raft makes a new slice for each configuration, so it is enough to compare the addresses.
-	if known != nil && len(known.source) == len(current) && (len(current) == 0 || &known.source[0] == &current[0]) {
+	// Raft makes a new slice for each configuration, so the cache is valid if it was made from this very slice.
+	sameLength := known != nil && len(known.source) == len(current)
+	if sameLength && (len(current) == 0 || &known.source[0] == &current[0]) {
 		return known
 	}
 	known = &members{source: current, all: servers(f.Configuration())}
@@ -170,29 +169,33 @@ func (s *Store) changeMembers(ctx context.Context, what, losesVote string, do fu
 // checkMajorityWithout returns an error unless a majority of the other voters answers and stores a new entry. Raft uses a new
 // configuration before it is committed, so removing a voter while too many others are down could never be undone.
 func (s *Store) checkMajorityWithout(without string) error {
-	voters, asked := quorum.Voters(s.members().voters), s.cfg.Clock()
+	voters := quorum.Voters(s.members().voters)
+	began := s.cfg.Clock()
 	if !voters.Has(without) {
 		return nil
 	}
-	term, probe := s.raft.CurrentTerm(), s.raft.LastIndex()+1
+	term, barrierIndex := s.raft.CurrentTerm(), s.raft.LastIndex()+1
 	s.raft.Barrier(s.cfg.Timing.DetectWithin) // an empty entry, to find out which voters can store it
 	answers := func(id string) bool {
 		s.gate.mu.Lock()
 		defer s.gate.mu.Unlock()
 		peer := raft.ServerID(id)
-		return id == s.ID() || s.gate.contacts[peer].sent >= asked && s.gate.follower(peer, term).lastStored >= probe
+		answeredSince := s.gate.contacts[peer].sent >= began // it has answered a request that was sent during this check
+		return id == s.ID() || answeredSince && s.gate.follower(peer, term).lastStored >= barrierIndex
 	}
-	for rest := voters.Without(without); !rest.Met(answers); time.Sleep(s.cfg.Timing.Beat / 4) {
+	rest := voters.Without(without)
+	for !rest.Met(answers) { // until a majority of the remaining voters has stored the entry
 		if s.raft.State() != raft.Leader {
 			return s.notLeader()
 		}
-		if s.cfg.Clock() > asked+2*s.cfg.Timing.DetectWithin {
+		if s.cfg.Clock() > began+2*s.cfg.Timing.DetectWithin {
 			err := &MajorityError{Node: nodeOf(raft.ServerID(without))}
 			for _, id := range rest.Absent(answers) {
 				err.Absent = append(err.Absent, nodeOf(raft.ServerID(id)))
 			}
 			return err
 		}
+		time.Sleep(s.cfg.Timing.Beat / 4)
 	}
 	return nil
 }

@@ -12,23 +12,24 @@ import (
 
 // This file finds out which links to a peer work. Each link is probed with UDP datagrams of full and of small size, and
 // with an echo over a TCP stream. That also detects MTU problems, and firewalls that block only one protocol.
+// A "run" is the random ID of one daemon process. It changes when the peer restarts, and is 0 until the peer first answers.
 
 const (
 	// The intervals between two rounds of UDP probes. A peer's only link is probed less often (probeSingle), because its streams
-	// cannot move to another link. The intervals grow with every peersPerPause peers, to limit the load in a large cluster.
-	probeEvery    = 2 * time.Second
-	probeSingle   = 5 * time.Second
-	peersPerPause = 8
+	// cannot move to another link. To limit the load, the interval is doubled from peersPerStep peers on, then tripled, and so on.
+	probeEvery   = 2 * time.Second
+	probeSingle  = 5 * time.Second
+	peersPerStep = 8
 	// A link has failed after probeTries unanswered probes. Each waits for probeWait plus two round-trip times.
 	probeTries = 5
 	probeWait  = 60 * time.Millisecond
 	// missedBeats is how many heartbeats a link may miss, while other links deliver them, before it is probed at once.
 	missedBeats = 4
 
-	// The TCP echo is larger than a jumbo frame, to reveal MTU problems. It is sent every echoPauses probe intervals.
-	echoSize   = 16 << 10
-	echoPauses = 3
-	echoWait   = 2 * time.Second
+	// The TCP echo is larger than a jumbo frame, to reveal MTU problems. It is sent every echoIntervals probe intervals.
+	echoSize      = 16 << 10
+	echoIntervals = 3
+	echoWait      = 2 * time.Second
 
 	// removedLinkGrace is how long the streams of a removed link stay open, so that the requests on them can end.
 	removedLinkGrace = 2 * time.Second
@@ -57,7 +58,7 @@ type link struct {
 	heard        time.Time // when the last datagram came
 	fullAnswerAt time.Time // the last answer of full size
 	asked        time.Time // when the last round of probes began
-	round        uint64    // its number
+	round        uint64    // the number of that round, which the answers repeat
 	smallRound   uint64    // the last round with any answer
 	fullRound    uint64    // the last round with an answer of full size
 	rtt          time.Duration
@@ -109,14 +110,14 @@ func (p *peer) state(l *link) LinkState {
 }
 
 // probeDelay is the time until the next probe. All links are due at the same moments, so that the daemon wakes once for all.
-func (m *Mesh) probeDelay(p *peer, times int) time.Duration {
+func (m *Mesh) probeDelay(p *peer, intervals int) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	every := probeEvery
 	if len(p.links) == 1 {
 		every = probeSingle
 	}
-	every *= time.Duration(times * (1 + len(m.peers)/peersPerPause))
+	every *= time.Duration(intervals * (1 + len(m.peers)/peersPerStep))
 	return every - time.Duration(time.Now().UnixNano())%every
 }
 
@@ -167,7 +168,8 @@ func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	case <-l.answered: // a second answer of the last round
 	default:
 	}
-	q, wait := probe{kindAsk, l.round, m.addrsVersion, m.own}, probeWait+2*l.rtt
+	q := probe{kindAsk, l.round, m.addrsVersion, m.own}
+	wait := probeWait + 2*l.rtt
 	inUse := l.full != failed || len(l.streams) > 0 // a link that is known to be down needs fewer tries
 	m.mu.Unlock()
 
@@ -241,7 +243,7 @@ func (m *Mesh) handleProbe(d Datagram, now time.Time) {
 	case p == nil:
 	case q.kind != kindAsk:
 		m.handleAnswer(p, q, d, now)
-	case d.Sender.Run == p.run:
+	case d.Sender.Run == p.run: // a probe from the peer's known daemon process
 		m.updateAddresses(p, q)
 		if l := p.linkFrom(d.Addr); l != nil {
 			l.noteReceived(now)
@@ -309,7 +311,8 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 	case <-l.echoNow:
 	default:
 	}
-	supportsProbes, wait := p.run != 0, echoWait+8*l.rtt
+	supportsProbes := p.run != 0 // the peer has answered a datagram probe
+	wait := echoWait + 8*l.rtt
 	m.mu.Unlock()
 	note := func(r result) {
 		m.mu.Lock()
@@ -329,7 +332,7 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 			worked := false
 			for buf := make([]byte, echoSize); exchange(c, buf, wait) == nil; worked = true {
 				note(passed)
-				await(call, nil, m.probeDelay(p, echoPauses))
+				await(call, nil, m.probeDelay(p, echoIntervals))
 			}
 			if worked {
 				return

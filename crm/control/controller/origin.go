@@ -157,6 +157,7 @@ func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (
 	action, code, done := op.Action(), op.Code().Plain(), op.Status() == resources.StatusDone
 	describe := func(format string) origin { return origin{text: fmt.Sprintf(format, action, resource, r.Name)} }
 	unordered := key.UUID == NoTransition && (action == resources.ActionStop || action == resources.ActionDemote)
+	running := code == resources.OK || code == resources.RunningPromoted
 	switch {
 	case op.Status() == resources.StatusCancelled:
 		return describe("%s of %s was not carried out on %s"), false
@@ -168,7 +169,7 @@ func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (
 		return origin{text: "node " + r.Name + " stopped or demoted its resources on its own", node: r.Name}, true
 	case done && code == key.TargetRC:
 		return describe("%s of %s completed on %s"), false
-	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):
+	case done && action == resources.ActionMonitor && op.Interval() == 0 && running:
 		o = describe("%[2]s was found running on %[3]s")
 		o.found, o.foundOn = resource, r.Name
 		return o, true

@@ -15,38 +15,40 @@ import (
 const (
 	// maxIntents is how many decisions one sentence lists.
 	maxIntents = 8
-	// maxParts is how many events one decision may have. The last one lists the remaining resources only as its subjects.
+	// maxParts is how many events one decision may have. The text of the last one ends with "and N more".
 	maxParts = 32
 )
 
 // report adds an event for users to the replicated log.
 func (c *Controller) report(t command.Told) {
 	t.Time = c.now
-	for _, names := range []*[]string{&t.Nodes, &t.Resources} {
-		*names = slices.Compact(slices.Sorted(slices.Values(*names)))
-	}
+	t.Nodes = slices.Compact(slices.Sorted(slices.Values(t.Nodes)))
+	t.Resources = slices.Compact(slices.Sorted(slices.Values(t.Resources)))
 	c.effects = append(c.effects, ReportEvent{t})
 }
 
-// reportDecision reports what is going to be done, and why; nodes are those that the reason names. A large decision is
-// split into several events. A transition that only probes is not reported.
+// reportDecision reports what is going to be done, and why. An intent is one planned change, such as a move; probes are none.
+// nodes are the nodes that c.reason mentions. A large decision is split into several events.
 func (c *Controller) reportDecision(intents []transition.Intent, nodes []string) {
 	intents = slices.DeleteFunc(slices.Clone(intents), func(i transition.Intent) bool {
-		return i.Blocked || i.Resource == "" && c.mayBeJoining(i.Nodes) // such a fencing is reported only if it happens
+		fencesNewNode := i.Resource == "" && c.mayBeJoining(i.Nodes) // reported only if it happens: the node may yet answer
+		return i.Blocked || fencesNewNode
 	})
-	if c.trigger == fenceRetry {
+	if c.trigger == fenceRetry { // the decision was reported at the first attempt
 		return
 	}
 	parts := slices.Collect(slices.Chunk(intents, maxIntents))
 	if len(parts) > maxParts {
-		parts = append(parts[:maxParts-1], intents[(maxParts-1)*maxIntents:])
+		remainder := intents[(maxParts-1)*maxIntents:]
+		parts = append(parts[:maxParts-1], remainder)
 	}
 	for n, part := range parts {
 		t := command.Told{Kind: "decision", Nodes: slices.Clone(nodes)}
 		var texts []string
 		for _, i := range part {
 			texts = append(texts, i.Text)
-			t.Nodes, t.Resources = append(t.Nodes, i.Nodes...), append(t.Resources, listOf(status.BaseName(i.Resource))...)
+			t.Nodes = append(t.Nodes, i.Nodes...)
+			t.Resources = append(t.Resources, listOf(status.BaseName(i.Resource))...)
 		}
 		if more := len(texts) - maxIntents; more > 0 {
 			texts = append(texts[:maxIntents], fmt.Sprintf("and %d more", more))

@@ -26,8 +26,8 @@ const (
 // metaSwitch is a meta attribute that can make a resource unmanaged.
 type metaSwitch struct {
 	name           string
-	unmanages      bool // the value that does so
-	own, byDefault Setting
+	unmanages      bool    // the value that makes a resource unmanaged
+	own, byDefault Setting // what to report if the attribute is set on the resource, or in rsc_defaults
 }
 
 var metaSwitches = []metaSwitch{
@@ -41,7 +41,7 @@ func (m metaSwitch) isSet(text string) bool {
 	return valid && value == m.unmanages
 }
 
-// firstUnmanaged is the cause for the first of some primitives that has an unmanaged instance; zero if none has.
+// firstUnmanaged finds the first primitive with an unmanaged instance, and returns why it is unmanaged, or else the zero Cause.
 func (x *search) firstUnmanaged(primitives []string) Cause {
 	for _, id := range primitives {
 		if r := x.unmanaged[id]; r != nil {
@@ -51,6 +51,7 @@ func (x *search) firstUnmanaged(primitives []string) Cause {
 	return Cause{}
 }
 
+// whyUnmanaged looks for the cause in maintenance-mode, the meta attributes, is-managed-default, and then the resource's nodes.
 func (x *search) whyUnmanaged(r *status.Resource) Cause {
 	cause := Cause{Reason: Unmanaged, Subject: x.s.Resources[x.s.Top(r.Index)].ID}
 	if x.s.Options.Maintenance {
@@ -70,10 +71,10 @@ func (x *search) whyUnmanaged(r *status.Resource) Cause {
 			return Cause{Reason: Maintenance, Node: x.s.NameOf(n)}
 		}
 	}
-	return cause // it is blocked after a failure
+	return cause // no setting is responsible: the resource is blocked after a failure
 }
 
-// origin names where a meta attribute comes from: the outermost resource that has it, or the defaults.
+// origin returns where the user has to change the meta attribute m: on the outermost resource that has it, or in rsc_defaults.
 func (x *search) origin(r *status.Resource, m metaSwitch) Cause {
 	for r.Parent != status.NoRes && m.isSet(x.s.Resources[r.Parent].Meta[m.name]) {
 		r = &x.s.Resources[r.Parent]
@@ -82,7 +83,8 @@ func (x *search) origin(r *status.Resource, m metaSwitch) Cause {
 	x.view.Collect(own, r.Config.Meta, x.view.Facts(nil))
 	defaults := cmp.Or(x.doc.Section("rsc_defaults"), cib.New("rsc_defaults"))
 	set, pair := x.view.Origin(defaults, "meta_attributes", m.name, nil)
-	// A default that depends on a rule may be meant, so the resource is to override it.
+	// A default with a rule, such as a nightly maintenance window, is probably deliberate. Name the resource then, so that the
+	// user overrides the default there instead of changing it.
 	plainDefault := pair != nil && m.isSet(pair.Get("value")) && set.Child("rule") == nil
 	if plainDefault && !m.isSet(own[m.name]) {
 		return Cause{Reason: Unmanaged, Subject: set.ID(), Setting: m.byDefault}

@@ -116,7 +116,8 @@ func (p *planner) followsCollective(r *status.Resource) bool {
 	begin := p.findAny(r.Index, start)
 	return slices.ContainsFunc(p.relations, func(w relation) bool {
 		first := &p.steps[w.first]
-		return w.second == begin && w.effects&secondWaits != 0 && first.res != r.Index && (first.verb.closing() || first.notification.when != "")
+		startWaitsForOther := w.second == begin && w.effects&secondWaits != 0 && first.res != r.Index
+		return startWaitsForOther && (first.verb.closing() || first.notification.when != "")
 	})
 }
 

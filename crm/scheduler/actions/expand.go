@@ -74,7 +74,9 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	}
 	notifyingBundle := p.isNotifyingBundle(firstRes)
 	// With interleave=true, each instance is linked only to the other side's instance on the same node.
-	if isCloneOrBundle(firstRes) && isCloneOrBundle(secondRes) && interleaves(dependent) && !(notifyingBundle && a.verb.down()) {
+	interleaved := isCloneOrBundle(firstRes) && isCloneOrBundle(secondRes) && interleaves(dependent)
+	notifyingBundleStops := notifyingBundle && a.verb.down()
+	if interleaved && !notifyingBundleStops {
 		firsts := p.instances(firstRes, a.verb, !notifyingBundle)
 		for _, j := range p.instances(secondRes, b.verb, false) {
 			if i := p.instanceOn(j.at, firsts); i != status.NoRes {

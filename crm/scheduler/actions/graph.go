@@ -111,7 +111,8 @@ func (p *planner) priority(x stepID) int {
 		return 0
 	}
 	r := &p.s.Resources[s.res]
-	if isCloneOrBundle(r) && s.verb.closing() || strings.HasSuffix(s.notification.when, "post") || s.verb == promote && p.leadsColocatedPromotion(r) {
+	endsCollectiveAction := isCloneOrBundle(r) && s.verb.closing() || strings.HasSuffix(s.notification.when, "post")
+	if endsCollectiveAction || s.verb == promote && p.leadsColocatedPromotion(r) {
 		return transition.Infinity
 	}
 	return int(r.Priority)

@@ -47,7 +47,8 @@ func (p *planner) primitive(r *status.Resource) {
 	settled := p.settled(r, place)
 	role := p.in.Role[r.Index]
 	promotable := role == status.RolePromoted || role == status.RoleUnpromoted
-	mayChangeRole := settled && promotable && !(r.Failed && r.StopIfFailed) && !p.anyNeeded(r.Index, stop)
+	stopsForFailure := r.Failed && r.StopIfFailed
+	mayChangeRole := settled && promotable && !stopsForFailure && !p.anyNeeded(r.Index, stop)
 	if place != status.NoNode && (r.StartPending || mayChangeRole) {
 		p.ensure(r.Index, start, place)
 	}
@@ -126,7 +127,9 @@ func (p *planner) addStart(r *status.Resource, place status.NodeID, settled bool
 	}
 	s := &p.steps[startStep]
 	deniedByOrder := place != p.node[r.Index]
-	s.needed = s.needed || r.Managed && (!settled || roleStopped(r) || deniedByOrder || p.stopsWhereActive(r))
+	if !s.needed && r.Managed {
+		s.needed = !settled || roleStopped(r) || deniedByOrder || p.stopsWhereActive(r)
+	}
 	keepsRunning := keepsExpected(r) && len(r.Active) > 1 || !r.Managed && !r.Failed
 	if keepsRunning && r.ActiveOn(place) {
 		s.pseudo = true // the resource keeps running, but its dependents restart

@@ -153,7 +153,9 @@ func (p *planner) addNotify(r *status.Resource, n status.NodeID, when string, v 
 		begin, end, subject.key = t.post, t.postDone, tasks[v.end()]
 	}
 	first := p.steps[begin]
-	if n == status.NoNode || !r.Managed || p.willBeFenced(n) || !p.usable(&p.s.Nodes[n]) || v != stop && !first.needed || first.impossible {
+	canBeNotified := n != status.NoNode && r.Managed && !p.willBeFenced(n) && p.usable(&p.s.Nodes[n])
+	roundIsSkipped := v != stop && !first.needed || first.impossible
+	if !canBeNotified || roundIsSkipped {
 		return noStep
 	}
 	key := r.ID + "_" + when + "_notify_" + tasks[v] + "_0"

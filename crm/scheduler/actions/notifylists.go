@@ -9,8 +9,8 @@ import (
 	"systole/crm/status"
 )
 
-// entry is a clone instance and its node, in one of the lists that agents receive with a notification.
-type entry struct{ name, node string }
+// listedInstance is a clone instance and its node, in one of the lists that agents receive with a notification.
+type listedInstance struct{ name, node string }
 
 // notifyLists returns the CRM_meta_notify_* variables for an instance: which instances start, stop and so on, and where.
 func (p *planner) notifyLists(r *status.Resource) map[string]string {
@@ -21,14 +21,23 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 	if m := p.lists[c.Index]; m != nil {
 		return m
 	}
-	lists := map[string][]entry{}
+	vars := instanceVariables(p.instanceLists(c))
+	p.addNodeVariables(vars, c, r)
+	p.lists[c.Index] = vars
+	return vars
+}
+
+// instanceLists lists the instances of clone c by planned action (such as "start") and by current state (such as "active").
+func (p *planner) instanceLists(c *status.Resource) map[string][]listedInstance {
+	lists := map[string][]listedInstance{}
 	for _, i := range p.primitives(c) {
 		rsc := &p.s.Resources[i]
 		add := func(list string, n status.NodeID) {
-			lists[list] = append(lists[list], entry{rsc.ID, p.s.NameOf(n)})
+			lists[list] = append(lists[list], listedInstance{rsc.ID, p.s.NameOf(n)})
 		}
 		for _, x := range p.stepsOf[i] {
-			s := &p.steps[x] // a needed stop is listed even if it is impossible, except on a guest node
+			s := &p.steps[x]
+			// An action that cannot run is not announced. The exception is a stop, unless it is on a guest node.
 			announced := s.needed && (!s.impossible || s.verb == stop && p.s.Nodes[s.node].Kind != status.Guest)
 			if announced && s.verb <= demote { // start, stop, promote or demote
 				add(tasks[s.verb], s.node)
@@ -47,12 +56,18 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 			add("unpromoted", n)
 		}
 	}
+	return lists
+}
+
+// instanceVariables makes two variables of each list, such as notify_start_resource="db:0 db:1" and notify_start_uname="a b".
+func instanceVariables(lists map[string][]listedInstance) map[string]string {
 	m := map[string]string{}
 	for _, list := range [...]string{"start", "stop", "promote", "demote", "active", "inactive", "promoted", "unpromoted"} {
 		entries := lists[list]
-		slices.SortStableFunc(entries, func(a, b entry) int { return strings.Compare(a.name, b.name) })
+		slices.SortStableFunc(entries, func(a, b listedInstance) int { return strings.Compare(a.name, b.name) })
+		entries = slices.CompactFunc(entries, func(a, b listedInstance) bool { return a.name == b.name })
 		var names, nodes []string
-		for _, e := range slices.CompactFunc(entries, func(a, b entry) bool { return a.name == b.name }) {
+		for _, e := range entries {
 			names, nodes = append(names, e.name), append(nodes, e.node)
 		}
 		for _, key := range [...]string{list, cmp.Or(legacyListNames[list], list)} {
@@ -62,6 +77,11 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 			}
 		}
 	}
+	return m
+}
+
+// addNodeVariables adds the lists of all nodes, of the nodes available to clone c, and of the hosts (if instance r wants them).
+func (p *planner) addNodeVariables(m map[string]string, c, r *status.Resource) {
 	var all, usable, hosts []string
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
@@ -75,7 +95,8 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 		}
 		host := node.Name
 		if node.Kind == status.Guest {
-			host = cmp.Or(p.s.NameOf(p.s.CurrentNode(p.s.Resources[node.Connection].Container)), host)
+			container := p.s.Resources[node.Connection].Container
+			host = cmp.Or(p.s.NameOf(p.s.CurrentNode(container)), host)
 		}
 		hosts = append(hosts, host)
 	}
@@ -83,11 +104,9 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 	if r.Meta["container-attribute-target"] == "host" {
 		m[meta+"notify_all_hosts"] = joinList(hosts)
 	}
-	p.lists[c.Index] = m
-	return m
 }
 
-// older are the former names of two lists; agents may know either.
+// legacyListNames are the former names of two lists; agents may know either.
 var legacyListNames = map[string]string{"promoted": "master", "unpromoted": "slave"}
 
 // joinList joins a list with spaces. An empty list becomes one space, which agents expect.

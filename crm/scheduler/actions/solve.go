@@ -256,7 +256,8 @@ func (v *solver) blockByColocation(x stepID, with string) {
 // constraint it does only if the first resource is blocked, or may still run on a lost node.
 func (v *solver) stuck(first, second *step) bool {
 	r := &v.s.Resources[first.res]
-	return first.res == second.res || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent || r.Blocked || v.unproven(first.node)
+	sameResourceOrGroup := first.res == second.res || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent
+	return sameResourceOrGroup || r.Blocked || v.unproven(first.node)
 }
 
 // anyBlocked reports whether r or any of its descendants is blocked after a failure.
@@ -276,7 +277,9 @@ func (v *solver) blockUnlessReached(r *relation) {
 	if v.s.Resources[s.res].Kind != model.Primitive {
 		activeOn = nil // a collective never counts as already started
 	}
-	reached := s.verb == stop && len(activeOn) == 0 || s.verb == start && len(activeOn) == 1 || s.verb == promote || s.verb == demote
+	alreadyStopped := s.verb == stop && len(activeOn) == 0
+	alreadyStarted := s.verb == start && len(activeOn) == 1
+	reached := alreadyStopped || alreadyStarted || s.verb == promote || s.verb == demote
 	if !reached {
 		v.mark(r.second, needed, r.source())
 	}

@@ -42,7 +42,8 @@ func (p *planner) orderAfterUnfencing(r *status.Resource) {
 	}
 	for _, x := range p.stepsOf[r.Index] {
 		s := &p.steps[x]
-		if s.node == status.NoNode || p.unfences[s.node] == noStep || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
+		nodeIsUnfenced := s.node != status.NoNode && p.unfences[s.node] != noStep && !p.s.Nodes[s.node].Shutdown
+		if !nodeIsUnfenced || s.verb != probe && s.verb != start {
 			continue
 		}
 		unfenceStep := p.unfences[s.node]

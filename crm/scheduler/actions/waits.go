@@ -18,8 +18,8 @@ func (p *planner) waitForProbes() {
 	starts := map[stepID][]stepID{} // for each start, the starts that depend on it; mere use of a remote connection does not count
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
-		if belongsToStart(first) && belongsToStart(second) && !p.s.Resources[first.res].RemoteConnection &&
-			(r.effects&(forcesSecond|forcesSecondAlways|blocksSecond) != 0 || first.res == second.res) {
+		dependent := r.effects&(forcesSecond|forcesSecondAlways|blocksSecond) != 0 || first.res == second.res
+		if belongsToStart(first) && belongsToStart(second) && !p.s.Resources[first.res].RemoteConnection && dependent {
 			starts[r.first] = append(starts[r.first], r.second)
 		}
 	}

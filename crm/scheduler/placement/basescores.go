@@ -114,8 +114,8 @@ func (p *run) history() {
 func (p *run) stickiness() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
-		if r.Kind == model.Primitive && r.Managed && !p.Frozen[i] && r.Stickiness > 0 && len(r.Active) == 1 &&
-			(p.s.Options.Symmetric || p.tables[i][r.Active[0]] != absent) {
+		sticky := r.Kind == model.Primitive && r.Managed && !p.Frozen[i] && r.Stickiness > 0 && len(r.Active) == 1
+		if sticky && (p.s.Options.Symmetric || p.tables[i][r.Active[0]] != absent) {
 			p.addInherited(r.Index, r.Active[0], r.Stickiness, 0, reason(ByStickiness, "stickiness"))
 		}
 		if pinned := p.options.pinned; pinned != nil && pinned.keeps(r) {

@@ -31,7 +31,8 @@ func (p *run) applyColocation(d status.ResID, b *Bond) {
 	case p.interleaved(b) && b.Score >= 0:
 		home := p.nodeOf(p.s.Resources[d].Parent) // if d is a later member of a cloned group: the node of the first member
 		pairedNode := p.bestOf(d, func(n status.NodeID) bool {
-			return (home == status.NoNode || n == home) && p.hasInstanceOn(b, n) && (b.DependentRole != status.RoleUnknown || p.instanceComplete(b, n))
+			withItsGroup := home == status.NoNode || n == home
+			return withItsGroup && p.hasInstanceOn(b, n) && (b.DependentRole != status.RoleUnknown || p.instanceComplete(b, n))
 		})
 		if pairedNode != status.NoNode {
 			p.colocateWithNode(d, b, pairedNode)

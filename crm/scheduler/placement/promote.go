@@ -278,7 +278,8 @@ func (p *run) blocked(i status.ResID) bool {
 // An instance that may not be demoted keeps its node, so that it still counts as promoted. If the instance's container has
 // no node, it cannot start anyway, and an instance of the primary on any node in its table is enough.
 func (p *run) requirePrimaryInstance(i status.ResID, b *Bond) {
-	if p.needsRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.interleaved(b) || p.promotedUnmanaged(i) {
+	followsCloneRole := p.needsRole(b) && p.s.Resources[b.Primary].Kind == model.Clone
+	if followsCloneRole || b.Score < infinity || !p.interleaved(b) || p.promotedUnmanaged(i) {
 		return
 	}
 	hasPrimary := func(n status.NodeID) bool { return p.hostNode(n) != status.NoNode && p.hasInstanceOn(b, p.hostNode(n)) }

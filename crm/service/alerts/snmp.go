@@ -66,7 +66,8 @@ func baseOID(t Target) (string, error) {
 	for i, p := range parts {
 		n, err := strconv.ParseUint(p, 10, 32)
 		// In an OID, the first number is at most 2, and the second is below 40.
-		valid = valid && err == nil && (i > 0 || n <= 2) && (i != 1 || n < 40)
+		tooLarge := i == 0 && n > 2 || i == 1 && n >= 40
+		valid = valid && err == nil && !tooLarge
 	}
 	if !valid {
 		return "", fmt.Errorf("oid=%q is not a valid object identifier; use one such as %s", given, defaultOID)

@@ -209,8 +209,9 @@ func operationText(a alerts.Event) string {
 
 // foundRunning reports whether a result is that of a probe which has found its resource running.
 func foundRunning(a alerts.Event) bool {
-	return resources.Action(a.Task) == resources.ActionMonitor && a.Interval == 0 && a.Status == resources.StatusDone &&
-		(a.RC == int(resources.OK) || a.RC == int(resources.RunningPromoted))
+	isProbe := resources.Action(a.Task) == resources.ActionMonitor && a.Interval == 0
+	running := a.RC == int(resources.OK) || a.RC == int(resources.RunningPromoted)
+	return isProbe && a.Status == resources.StatusDone && running
 }
 
 // runsTwice reports whether the resource that a probe has found (for a clone, its promoted role) is also active on another

@@ -139,7 +139,8 @@ func Quote(s string) string {
 
 // needsQuotes reports whether a character may not appear in an unquoted word.
 func needsQuotes(r rune) bool {
-	return !(r == '-' || r == '_' || r == '.' || r == '/' || r == ':' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
+	alphanumeric := r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+	return !alphanumeric && !strings.ContainsRune("-_./:", r)
 }
 
 // SanitizeID makes a valid XML ID of a name, by replacing other characters with dashes.

@@ -72,36 +72,42 @@ type Report struct {
 	secrets []string // passwords that Finish masks in comments
 }
 
-// Add adds the lines of a file to the report as unread, unless the file is already there. commentChars are those that
+// AddFile adds the lines of a file to the report as unread, unless the file is already there. commentChars are those that
 // begin a comment. It returns the text to parse: decoded, and with garbled lines blanked (see [plaintext]).
-func (r *Report) Add(f File, commentChars string) File {
+func (r *Report) AddFile(f File, commentChars string) File {
 	if r.index == nil {
 		r.index = map[Place]int{}
 	}
 	lines := File{Text: string(plaintext.Read([]byte(f.Text)))}.Lines()
 	_, alreadyAdded := r.index[Place{f.Name, 1}]
 	for i, text := range lines {
-		code := Uncommented(text, commentChars)
-		comment := plaintext.Comment(text[len(code):])
-		l := Line{Place: Place{f.Name, i + 1}, Text: masked(plaintext.Comment(code), comment)}
-		text = plaintext.Typed(code)
-		if strings.Contains(text, "\u00a0") {
-			l.Notes = []string{"the quoted text contains a non-breaking space, perhaps copied from a web page; the import keeps it"}
-		}
-		text += comment
-		lines[i] = text
-		if strings.TrimSpace(text) == "" {
-			l.Outcome = Comment
-		} else if msg := plaintext.Problem(text); msg != "" {
-			l.Outcome, l.Notes = Unsupported, []string{msg}
-			lines[i] = ""
-		}
+		l, toParse := cleanLine(Place{f.Name, i + 1}, text, commentChars)
+		lines[i] = toParse
 		if !alreadyAdded {
 			r.index[l.Place] = len(r.lines)
 			r.lines = append(r.lines, l)
 		}
 	}
 	return File{Name: f.Name, Text: strings.Join(lines, "\n")}
+}
+
+// cleanLine returns a source line in two forms: for the report, with its passwords masked, and for the parser.
+func cleanLine(at Place, source, commentChars string) (l Line, toParse string) {
+	code := Uncommented(source, commentChars)
+	comment := plaintext.Comment(source[len(code):])
+	l = Line{Place: at, Text: masked(plaintext.Comment(code), comment)}
+	toParse = plaintext.Typed(code)
+	if strings.Contains(toParse, "\u00a0") {
+		l.Notes = []string{"the quoted text contains a non-breaking space, perhaps copied from a web page; the import keeps it"}
+	}
+	toParse += comment
+	if strings.TrimSpace(toParse) == "" {
+		l.Outcome = Comment
+	} else if msg := plaintext.Problem(toParse); msg != "" { // the line is garbled
+		l.Outcome, l.Notes = Unsupported, []string{msg}
+		return l, ""
+	}
+	return l, toParse
 }
 
 // Uncommented cuts a line at its first unquoted comment character. An apostrophe (it's) or an unclosed quote quotes nothing.

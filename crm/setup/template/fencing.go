@@ -14,14 +14,14 @@ import (
 	"systole/resources"
 )
 
-// Fencing holds the values that decide what happens after a crash. A template configures BMCs and watchdogs itself, and
-// leaves other fence devices to crm cluster fencing setup.
+// Fencing holds the user's answers (NAME=VALUE arguments of "crm template") that decide what happens after a crash. A template
+// configures BMCs and watchdogs itself, and leaves other fence devices to the command "crm cluster fencing setup".
 type Fencing struct {
 	AfterCrash AfterCrash    // empty for a site without data
 	Deadline   time.Duration // only with [TakeOver]
 
-	Way     FenceMethod
-	Options string // for crm cluster fencing setup; may be empty
+	Way     FenceMethod // the answer to fencing=, such as "ipmi"
+	Options string      // for crm cluster fencing setup; may be empty
 
 	// Only with [ByIPMI].
 	BMC        form.Both[netip.Addr]
@@ -44,7 +44,7 @@ const (
 	TakeOver AfterCrash = "takeover"
 )
 
-// FenceMethod is the value of the variable fencing: a constant below, or a name that crm cluster fencing setup knows.
+// FenceMethod is what the user gives as fencing=METHOD: a constant below, or a name that "crm cluster fencing setup" knows.
 type FenceMethod string
 
 // The fence methods that templates treat specially.
@@ -102,8 +102,8 @@ func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable
 	if workload().Stores() {
 		asked = form.Required // after-crash=fence rules out the default, none
 	}
-	with := func(way FenceMethod) form.Condition {
-		return form.Condition{Text: "fencing=" + string(way), Holds: func() bool { return f.Way == way }}
+	with := func(method FenceMethod) form.Condition {
+		return form.Condition{Text: "fencing=" + string(method), Holds: func() bool { return f.Way == method }}
 	}
 	return []form.Variable{{
 		Name: fencingVariable, Value: form.Bind(&f.Way, fenceMethodKind()),
@@ -152,11 +152,11 @@ var deadline = form.Kind[time.Duration]{
 }
 
 func fenceMethodKind() form.Kind[FenceMethod] {
-	var ways []FenceMethod
+	var methods []FenceMethod
 	for _, name := range fencesetup.Names() {
-		ways = append(ways, FenceMethod(name))
+		methods = append(methods, FenceMethod(name))
 	}
-	names := form.OneOf(append(ways, ByWatchdog, Configured, Unfenced)...)
+	names := form.OneOf(append(methods, ByWatchdog, Configured, Unfenced)...)
 	return form.Text(names.What, func(s string) (FenceMethod, error) {
 		if s == "witness" {
 			return ByWatchdog, nil
@@ -202,7 +202,7 @@ func (c Cluster) findDeadline() string {
 	return deadline
 }
 
-// findMethod derives the variable fencing from the other answers and the cluster. It returns "" if it cannot.
+// findMethod derives the answer to fencing= from the other answers and the cluster. It returns "" if it cannot.
 func (f *Fencing) findMethod(c Cluster, workload Workload) FenceMethod {
 	switch {
 	case f.AfterCrash == Wait, f.AfterCrash == TakeOver:
@@ -235,8 +235,8 @@ func implyAfterCrash(answers form.Answers) {
 func (f Fencing) check() error {
 	switch {
 	case f.AfterCrash == Fence && !f.Fences():
-		ways := strings.Join(fencesetup.Names(), ", ")
-		return errors.New("after-crash=fence needs a way to fence; set fencing= to one of " + ways)
+		methods := strings.Join(fencesetup.Names(), ", ")
+		return errors.New("after-crash=fence needs a way to fence; set fencing= to one of " + methods)
 	case f.AfterCrash != "" && f.AfterCrash != Fence && f.Fences():
 		return fmt.Errorf("after-crash=%s contradicts fencing=%s; leave one of them out", f.AfterCrash, f.Way)
 	}

@@ -14,7 +14,8 @@ import (
 )
 
 // This file plans crm template --update: a three-way merge of what a machine was set up with, what it has now, and what
-// the template renders today.
+// the template renders today. The "answers" are the user's NAME=VALUE settings. A "rendering" is the cluster configuration and
+// the files that the template makes of them. Each machine saves its rendering in a "record" file, as the base of the next merge.
 
 // Updater is the part of [Values] that updates a running site.
 type Updater interface {
@@ -224,7 +225,7 @@ func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Rendered.Configuration}
 	u.To.Values.PlanUpdate(p, u, &plan)
 	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
-	p.checkTrials()
+	p.checkTrials()                                       // a trial is one run of a planned health check; if it fails, the cluster would stop the server
 	plan.Warnings = append(plan.Warnings, u.To.evaluateTrials(c).warnings...)
 	return plan, p.err()
 }

@@ -178,7 +178,7 @@ func (m *Manager) Check(ctx context.Context) (err error) {
 	if len(parked) > 1 {
 		which += fmt.Sprintf(" (and %d more)", len(parked)-1)
 	}
-	return ocferr.Lastingf("the scheduled event %s does not run, because it was restored from a replica's dump or is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
+	return ocferr.NeedsAdminf("the scheduled event %s does not run, because it was restored from a replica's dump or is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
 		which, parked[0].alter("ENABLE"))
 }
 

@@ -84,8 +84,10 @@ func (owner Owner) MayWrite(dir string) bool {
 	if err != nil {
 		return false
 	}
-	its, mode := OwnerOf(info), info.Mode()
-	return owner.UID == 0 || its.UID == owner.UID || its.GID == owner.GID && mode&0o020 != 0 || mode&0o002 != 0
+	dirOwner := OwnerOf(info)
+	groupMayWrite := dirOwner.GID == owner.GID && info.Mode()&0o020 != 0
+	anyoneMayWrite := info.Mode()&0o002 != 0
+	return owner.UID == 0 || dirOwner.UID == owner.UID || groupMayWrite || anyoneMayWrite
 }
 
 // MayList reports whether the user can list and enter a directory, judged by its owner and mode.

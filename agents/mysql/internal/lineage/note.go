@@ -168,7 +168,8 @@ func parseMembers(s string) (ms []Member, err error) {
 	}
 	for item := range strings.SplitSeq(s, ",") {
 		parts := strings.Split(item, ":")
-		if len(parts) < 2 || len(parts) > 3 || parts[0] == "" || (len(parts) == 3 && parts[2] != "leaving") {
+		wellFormed := len(parts) == 2 || len(parts) == 3 && parts[2] == "leaving"
+		if !wellFormed || parts[0] == "" {
 			return nil, fmt.Errorf("%q is not a valid replica entry", item)
 		}
 		m := Member{Node: parts[0], Leaving: len(parts) == 3}

@@ -23,7 +23,7 @@ func silenceLimit(ctx context.Context, op resources.Op) time.Duration {
 	if Promotable(op) {
 		return max(minSilenceLimit, op.Timeout/3)
 	}
-	return max(hangcheck.Most(ctx), timing.Remaining(ctx)-timing.QueryTimeout)
+	return max(hangcheck.LongRound(ctx), timing.Remaining(ctx)-timing.QueryTimeout)
 }
 
 // Monitor checks that the server answers and, from check level 10 on, that it can read TestTable. It returns the dialect.

@@ -22,12 +22,12 @@ var transientErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "131
 func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) error {
 	switch {
 	case now.ApplyError != "" && !now.Applying && !slices.Contains(transientErrors, now.ApplyErrno):
-		return ocferr.Lastingf("replication has stopped at an error (%s); repair the data and run %q, or %s",
+		return ocferr.NeedsAdminf("replication has stopped at an error (%s); repair the data and run %q, or %s",
 			errant.WithoutQuery(now.ApplyError), dialect.StartReplica[d], rebuilding)
 	case now.ApplyError != "", now.FetchError != "":
 		return nil
 	}
-	return ocferr.Lastingf("an administrator or a backup has stopped replication; run %q to continue", dialect.StartReplica[d])
+	return ocferr.NeedsAdminf("an administrator or a backup has stopped replication; run %q to continue", dialect.StartReplica[d])
 }
 
 // leaveHalted returns why as a warning. If both threads are stopped, received writes may be lost, so it also records StateOut.

@@ -140,7 +140,7 @@ func (o *Operation) isPrimary(self lineage.Instance) bool {
 // restoreReadOnly turns a replica's read_only on again. A failure only degrades it, since a restart would lose its backlog.
 func (o *Operation) restoreReadOnly(ctx context.Context, c *session.Session) error {
 	if o.cfg.Daemon != nil && !o.managed() {
-		return ocferr.Lastingf(`this replica is accepting writes; run "SET GLOBAL read_only=ON"`)
+		return ocferr.NeedsAdminf(`this replica is accepting writes; run "SET GLOBAL read_only=ON"`)
 	}
 	o.log.Warn("making this replica read-only again")
 	if err := cmp.Or(c.LimitLockWait(ctx), c.RefuseWrites(ctx)); err != nil {

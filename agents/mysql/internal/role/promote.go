@@ -206,7 +206,7 @@ func (o *Operation) stillRefused(
 	instances := append(o.peers.AskAll(ctx, peers, permanent, 2*timing.ShortWait), self)
 	if _, err := lineage.Judge(lineage.Facts{Self: self.Node, Instances: instances, Notes: notes,
 		Accept: o.cfg.AcceptDataLoss}); err != nil {
-		return ocferr.Lastingf("%w: %w", errUnproven, err)
+		return ocferr.NeedsAdminf("%w: %w", errUnproven, err)
 	}
 	return nil
 }

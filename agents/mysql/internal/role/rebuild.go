@@ -80,7 +80,7 @@ func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string)
 		o.seeder.Begin(primary)
 	}
 	if now.Stage == seed.StageFailed {
-		return ocferr.Lastingf("this instance is empty, and cannot be seeded: %s", now.Error)
+		return ocferr.NeedsAdminf("this instance is empty, and cannot be seeded: %s", now.Error)
 	}
 	now, _ = o.seeder.Progress()
 	return ocferr.Errorf(resources.Degraded, "this instance is being seeded (%v)", now)
@@ -135,14 +135,14 @@ func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 func (o *Operation) explainFlaw(mark string) error {
 	const because = "this replica cannot take over, because "
 	if statement, is := strings.CutPrefix(mark, mysqld.FlawStray); is {
-		return ocferr.Lastingf(because+"it has a change that the primary lacks (%s); %s", statement, o.rebuildAdvice())
+		return ocferr.NeedsAdminf(because+"it has a change that the primary lacks (%s); %s", statement, o.rebuildAdvice())
 	}
 	if tables, is := strings.CutPrefix(mark, mysqld.FlawDiffers); is {
-		return ocferr.Lastingf(because+"its data differs from the primary's (in %s); %s", tables, o.rebuildAdvice())
+		return ocferr.NeedsAdminf(because+"its data differs from the primary's (in %s); %s", tables, o.rebuildAdvice())
 	}
 	if mark == "" {
 		return nil
 	}
-	return ocferr.Lastingf(because+"it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, %s",
+	return ocferr.NeedsAdminf(because+"it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, %s",
 		mark, o.server.FlawFile(), o.rebuildAdvice())
 }

@@ -216,7 +216,7 @@ func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	crashed := node == o.op.Node && last.Role == lineage.RolePrimary
 	switch {
 	case known && o.server.DiskFull():
-		return ocferr.Lastingf("the server starts as soon as there is room")
+		return ocferr.NeedsAdminf("the server starts as soon as there is room")
 	case crashed && time.Since(st.Since) < crashedPrimaryDelay && o.server.LearnDialect(ctx) == nil &&
 		o.peers.AnotherIsReady(ctx, notes, permanent):
 		return errors.New("the server starts as soon as a replica has taken over")

@@ -35,8 +35,8 @@ type steadyState struct {
 // needsMonitor reports whether the state has changed since an earlier sample, or only a monitor can unblock somebody:
 // commits are stuck, or a member has lost its connection.
 func (s sample) needsMonitor(before sample) bool {
-	return s.steadyState != before.steadyState || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed ||
-		s.Stuck(before.Commits) || s.confirming && !s.connected
+	changed := s.steadyState != before.steadyState || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed
+	return changed || s.Stuck(before.Commits) || s.confirming && !s.connected
 }
 
 // joining reports whether a replica is on its way to acknowledging commits, and node's monitor must take or report the next step.

@@ -21,7 +21,7 @@ type Cluster struct {
 func ReadCluster(src Source, report *importer.Report, fenced bool) Cluster {
 	t := &translator{src: src, report: report, withCIB: true, hadStonith: fenced}
 	if src.Cluster.Text != "" {
-		t.readHaCf(report.Add(src.Cluster, "#"))
+		t.readHaCf(report.AddFile(src.Cluster, "#"))
 	}
 	if t.pingd.name != "" { // ha.cf starts pingd
 		t.definePings()

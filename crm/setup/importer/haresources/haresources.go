@@ -32,9 +32,9 @@ type Source struct {
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, types: map[string]int{}}
 	t.directors = ldirectord.Reader{Report: t.report, Open: src.Open}
-	t.src.Resources = t.report.Add(src.Resources, "#")
+	t.src.Resources = t.report.AddFile(src.Resources, "#")
 	if src.Cluster.Text != "" {
-		t.readHaCf(t.report.Add(src.Cluster, "#"))
+		t.readHaCf(t.report.AddFile(src.Cluster, "#"))
 	}
 	before := len(t.config.Objects())
 	t.resources()

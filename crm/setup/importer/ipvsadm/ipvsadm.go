@@ -16,7 +16,7 @@ import (
 // Import translates a file of ipvsadm commands.
 func Import(f importer.File, names importer.Resolver) importer.Result {
 	t := &translator{report: &importer.Report{Names: names}}
-	f = t.report.Add(f, "#")
+	f = t.report.AddFile(f, "#")
 	for i, text := range f.Lines() {
 		at := importer.Place{File: f.Name, Line: i + 1}
 		words := strings.Fields(importer.Uncommented(text, "#"))

@@ -62,7 +62,7 @@ type preprocessor struct {
 
 // file preprocesses one file, which was in the directory dir on its machine.
 func (p *preprocessor) file(f importer.File, dir string) {
-	f = p.report.Add(f, comments)
+	f = p.report.AddFile(f, comments)
 	outer := p.dir
 	p.seen, p.dir = append(p.seen, f.Name), dir
 	defer func() { p.seen, p.dir = p.seen[:len(p.seen)-1], outer }()

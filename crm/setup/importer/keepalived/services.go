@@ -8,6 +8,11 @@ import (
 )
 
 // This file merges the virtual servers of all files. All directors get the same table, so every difference is reported.
+// It compares the translated lines. Each is a keyword, a subject and options, such as "real 10.0.0.1:80 weight=2".
+
+func keywordOf(l importer.Statement) string { return l[0].Text }
+
+func placeOf(l importer.Statement) importer.Place { return l[0].At }
 
 // mergeServices collects the services of all files. If they differ, the first file wins, and the differences are reported.
 func (p *plan) mergeServices() {
@@ -49,15 +54,15 @@ const missingLineNote = "%s does not have this line, but the line now applies to
 func (p *plan) compare(first, other importer.Service) {
 	firstParts, otherParts := parts(first), parts(other)
 	for _, l := range first.Lines {
-		if key := partKey(l); l[0].Text != "check" && otherParts[key] == nil {
-			p.report.Changed(l[0].At, "this server is missing from the service definition at %s, but will now be used by every director", other.At)
+		if key := partKey(l); keywordOf(l) != "check" && otherParts[key] == nil {
+			p.report.Changed(placeOf(l), "this server is missing from the service definition at %s, but will now be used by every director", other.At)
 		}
 	}
 	for _, head := range other.Lines {
 		switch key := partKey(head); {
-		case head[0].Text == "check":
+		case keywordOf(head) == "check": // compared as a part of its server
 		case firstParts[key] == nil:
-			p.report.Unsupported(head[0].At, "this line is left out: the import uses the definition at %s for the service %s, and that definition does not have this line", first.At, first.Name())
+			p.report.Unsupported(placeOf(head), "this line is left out: the import uses the definition at %s for the service %s, and that definition does not have this line", first.At, first.Name())
 		default:
 			p.comparePart(firstParts[key], otherParts[key])
 		}
@@ -68,7 +73,7 @@ func (p *plan) compare(first, other importer.Service) {
 func parts(s importer.Service) map[string][]importer.Statement {
 	all, key := map[string][]importer.Statement{}, ""
 	for _, l := range s.Lines {
-		if l[0].Text != "check" {
+		if keywordOf(l) != "check" {
 			key = partKey(l)
 		}
 		all[key] = append(all[key], l)
@@ -78,8 +83,8 @@ func parts(s importer.Service) map[string][]importer.Statement {
 
 // partKey returns a line's keyword with its address or its kind of check, such as "real 10.0.0.1:80".
 func partKey(l importer.Statement) string {
-	what, _, _ := strings.Cut(l[1].Text, " ")
-	return l[0].Text + " " + what
+	subject, _, _ := strings.Cut(l[1].Text, " ")
+	return keywordOf(l) + " " + subject
 }
 
 // comparePart reports each word that only one of two files has for a service or server. The first file's words are used.
@@ -90,7 +95,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 			if i := indexOfWord(match, w); i >= 0 {
 				p.equalLines = append(p.equalLines, [2]importer.Place{w.At, match[i].At})
 			} else if partKey(l) != noCheck {
-				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", first[0][0].At)
+				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", placeOf(first[0]))
 			}
 		}
 	}
@@ -98,7 +103,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 		match := counterpart(other, l)
 		for _, w := range l {
 			if indexOfWord(match, w) < 0 && w.Text != "" && partKey(l) != noCheck {
-				p.report.Changed(w.At, missingLineNote, other[0][0].At)
+				p.report.Changed(w.At, missingLineNote, placeOf(other[0]))
 			}
 		}
 	}

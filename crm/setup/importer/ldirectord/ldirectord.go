@@ -63,7 +63,7 @@ func (r *Reader) services(f importer.File) []importer.Service {
 	}
 	r.seen = append(r.seen, f.Name)
 	t := &translator{Reader: r, report: r.Report, global: section{values: map[string]setting{}}}
-	t.read(r.Report.Add(f, "#"))
+	t.read(r.Report.AddFile(f, "#"))
 	for _, v := range t.virtuals {
 		if s, ok := t.service(v); ok {
 			t.found = append(t.found, s)

@@ -35,7 +35,7 @@ func Is(text string) bool {
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, held: map[netip.Addr]importer.Place{}}
 	var err error
-	t.top, err = parse(t.report.Add(src.File, "#"), t.report)
+	t.top, err = parse(t.report.AddFile(src.File, "#"), t.report)
 	mode := t.top.values["service"]
 	t.report.Taken(mode.at)
 	switch mode.text {
