@@ -57,7 +57,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	switch {
 	case err == nil:
 	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx): // invalid parameters, or neither files nor processes
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	case op.Action == resources.ActionMonitor || op.Action == "status": // the server runs, but its files are gone, so no request is possible
 		_, failure := d.Monitor(ctx)
 		return ocferr.Warn(op, ocferr.Result(ctx, failure), ocferr.NextStart(err))
@@ -213,7 +213,7 @@ func (s server) variable(name string) string {
 
 // url returns the base URL for checks, or "" if the server listens only at addresses that this node lacks.
 func (s server) url(master procfs.Process) string {
-	held := daemon.Held(master.PID)
+	held := daemon.ListenAddresses(master.PID)
 	if len(held) == 0 { // the master's sockets cannot be read, so rely on the configuration
 		return s.base(s.port, s.ipv6)
 	}
@@ -271,7 +271,7 @@ func probeWorker(ctx context.Context, master procfs.Process, addr string) error 
 }
 
 func (s server) checkStatus(ctx context.Context, master procfs.Process, base string) error {
-	status, err := web.OnServer(s.status, base, "")
+	status, err := web.ResolvePage(s.status, base, "")
 	if err != nil {
 		return err
 	}
@@ -290,7 +290,7 @@ func (s server) checkPage(ctx context.Context, base string) error {
 		s.tests.Base = base
 		return s.tests.Ask(ctx)
 	}
-	page, err := web.OnServer(s.page, base, "")
+	page, err := web.ResolvePage(s.page, base, "")
 	if err != nil || page == "" {
 		return err
 	}

@@ -128,7 +128,7 @@ func fromValues(v resources.Values) (server, error) {
 		"options", "remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS from the options: they conflict with the agent, which starts the server in the background")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for ocf:heartbeat:apache may depend on it
 	for _, name := range []string{"statusurl", "testurl"} {
-		page, err := web.OnServer(v.String(name), "", "")
+		page, err := web.ResolvePage(v.String(name), "", "")
 		rejectIf(err != nil || page != "" && web.Address(page) == "", name, "expected a path or a URL, such as http://127.0.0.1/server-status")
 	}
 	rejectIf(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "expected the full path of the server binary itself, such as %s", l.program)

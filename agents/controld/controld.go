@@ -65,7 +65,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	err := validate(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

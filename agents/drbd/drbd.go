@@ -112,7 +112,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	m, err := a.read(op)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart, resources.ActionReload:
@@ -132,7 +132,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = ocferr.Unsupported("drbd", op.Action)
 	}
 	if ocferr.Is(err, resources.ErrInstalled) {
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	}
 	return ocferr.Result(ctx, err)
 }

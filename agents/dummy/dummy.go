@@ -69,7 +69,7 @@ const (
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	v, err := a.meta.Resolve(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	if op.Action != "status" && !a.meta.Offers(string(op.Action)) {
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported(a.meta.Name, op.Action).Error()}

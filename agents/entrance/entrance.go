@@ -83,7 +83,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action == resources.ActionMonitor && current == stopped:
 		return resources.Result{Code: resources.NotRunning}
 	case paramErr != nil:
-		return ocferr.Configured(paramErr)
+		return ocferr.InvalidParameters(paramErr)
 	case op.Action == resources.ActionStart, op.Action == resources.ActionMonitor && current == opening:
 		return ocferr.Result(ctx, a.admit(ctx, c, file))
 	case op.Action == resources.ActionMonitor, op.Action == resources.ActionValidateAll:

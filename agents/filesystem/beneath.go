@@ -92,7 +92,7 @@ func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []
 			return nil
 		}
 		_, inUnit := slices.BinarySearch(members, pid)
-		isServer := inUnit || s.Program(procfs.Name(pid)) && procfs.Beside(pid)
+		isServer := inUnit || s.Program(procfs.Name(pid)) && procfs.OutsideContainers(pid)
 		if !isServer || !table.Beneath(pid, dir) {
 			continue
 		}

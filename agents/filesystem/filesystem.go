@@ -53,7 +53,7 @@ func (*Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(),
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:
@@ -177,7 +177,7 @@ func inNamespaces(dev string) string {
 		return ""
 	}
 	var names []string
-	for _, p := range mounts.Elsewhere(dev) {
+	for _, p := range mounts.InOtherNamespaces(dev) {
 		names = append(names, fmt.Sprintf("%d %s", p.PID, p.Name))
 	}
 	if len(names) == 0 {
@@ -338,7 +338,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	gone := false
 	if err == nil {
-		gone, err = mounts.Gone(ctx, func(t mounts.Table) bool {
+		gone, err = mounts.AwaitGone(ctx, func(t mounts.Table) bool {
 			m, there := t.At(c.dir)
 			return there && m.ID == p.ID
 		})

@@ -62,7 +62,7 @@ func eachListener(ports []uint16, change func(socket int) error) error {
 	sockets := daemon.TCPSockets()
 	maps.DeleteFunc(sockets, func(_ string, at netip.AddrPort) bool { return !slices.Contains(ports, at.Port()) })
 	failed := map[string]error{}
-	for _, holder := range procfs.Holders(slices.Collect(maps.Keys(sockets))) {
+	for _, holder := range procfs.SocketOwners(slices.Collect(maps.Keys(sockets))) {
 		for _, fd := range procfs.Descriptors(holder.PID, allDescriptors) {
 			if len(sockets) == 0 {
 				return nil

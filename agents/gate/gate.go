@@ -32,7 +32,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	p := kind.Of(a.Dir, op)
 	c.Notice = p.File(noticeSuffix)

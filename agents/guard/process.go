@@ -235,7 +235,7 @@ func listener(path string) (pid int, err error) {
 		}
 		found := procfs.Select(isChild) // try the cheap search first, because a renewal is waiting
 		if len(found) == 0 {
-			found = procfs.Holders([]string{socket})
+			found = procfs.SocketOwners([]string{socket})
 		}
 		if len(found) > 0 {
 			return found[0].PID, nil

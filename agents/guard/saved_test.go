@@ -93,7 +93,7 @@ func TestAdvertisementFromAnotherSource(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW, 0)
 	must(t, err)
 	defer unix.Close(fd)
-	advertisement := frame.Detect(w.NearHW, netipMust(vip6))
+	advertisement := frame.DuplicateProbe(w.NearHW, netipMust(vip6))
 	advertisement.Advertise = true
 	advertisement.From = netipMust("2001:db8::1")
 	check := func() {

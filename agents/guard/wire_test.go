@@ -166,7 +166,7 @@ func newAsker(t *testing.T, w *nstest.Wire, addr string) *asker {
 	if ip.Is4() {
 		a.ask = frame.Probe(w.FarHW, ip).Marshal()
 	} else {
-		n := frame.Detect(w.FarHW, ip)
+		n := frame.DuplicateProbe(w.FarHW, ip)
 		n.From, n.Link = netip.MustParseAddr("2001:db8::2"), w.FarHW
 		a.ask = n.Marshal()
 	}

@@ -101,7 +101,7 @@ func (a *Agent) read(op resources.Op) (server, error) {
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := a.read(op)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	code := resources.ErrGeneric
 	switch op.Action {
@@ -131,11 +131,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // running returns the server's PID, even if its pid file was removed or overwritten.
 func (s server) running() (pid int, ok bool) {
 	mine := envPIDFile + "=" + s.pidfile
-	if pid = procfs.ReadPIDFile(s.pidfile); procfs.Began(pid, mine) {
+	if pid = procfs.ReadPIDFile(s.pidfile); procfs.StartedWithEnv(pid, mine) {
 		return pid, true
 	}
 	found := procfs.Select(func(pid int) bool {
-		return procfs.SessionOf(pid) == pid && procfs.Name(pid) == Metadata.Name && procfs.Beside(pid) && procfs.Began(pid, mine)
+		return procfs.SessionOf(pid) == pid && procfs.Name(pid) == Metadata.Name && procfs.OutsideContainers(pid) && procfs.StartedWithEnv(pid, mine)
 	})
 	if len(found) == 0 {
 		return 0, false
@@ -151,7 +151,7 @@ func (s server) start(ctx context.Context) error {
 		return err
 	}
 	defer output.Close()
-	if !procfs.Began(procfs.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
+	if !procfs.StartedWithEnv(procfs.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
 		if err := s.spawn(ctx, output); err != nil {
 			return err
 		}

@@ -25,13 +25,13 @@ import (
 func (i instance) process() (pid int, alive bool) {
 	pid = procfs.ReadPIDFile(i.pidfile())
 	mine := func(pid int) bool {
-		return procfs.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
+		return procfs.StartedWithEnv(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
 	}
 	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
 		return pid, mine(pid)
 	}
 	// The state file exists but the pid file is missing, so search for the process.
-	found := procfs.Select(func(pid int) bool { return procfs.SessionOf(pid) == pid && procfs.Beside(pid) && mine(pid) })
+	found := procfs.Select(func(pid int) bool { return procfs.SessionOf(pid) == pid && procfs.OutsideContainers(pid) && mine(pid) })
 	if len(found) == 0 {
 		return 0, false
 	}

@@ -47,7 +47,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := readServer(op)
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.IsRunning()) { // a server whose binary is gone can still be stopped
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	}
 	checks := inspect.Checks(s, op, a.Dir)
 	checks.Unreadable = err

@@ -23,7 +23,7 @@ import (
 
 // daemons returns the living processes of a name, outside of containers.
 func daemons(name string) []procfs.Process {
-	return procfs.Select(func(pid int) bool { return isNamed(pid, name) && procfs.Beside(pid) })
+	return procfs.Select(func(pid int) bool { return isNamed(pid, name) && procfs.OutsideContainers(pid) })
 }
 
 func isNamed(pid int, name string) bool {

@@ -39,7 +39,7 @@ type exports struct {
 func (a *Exporter) Execute(ctx context.Context, op resources.Op) resources.Result {
 	x, err := readExports(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	for i := range x.want {
 		x.want[i].dir = realPath(x.want[i].dir) // exportfs records the resolved path in etab

@@ -50,7 +50,7 @@ func (*Server) MetaData(context.Context) ([]byte, error) { return ServerMetadata
 func (a *Server) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := readServer(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

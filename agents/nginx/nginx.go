@@ -82,7 +82,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	if strings.HasPrefix(s.url, "/") {
 		s.url = "http://" + s.statusAddress(v.String("port")) + s.url
 	}
-	if s.page, err = web.OnServer(v.String("test20url"), s.url, v.String("port")); err != nil {
+	if s.page, err = web.ResolvePage(v.String("test20url"), s.url, v.String("port")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test20url", "%w", err))
 	}
 	s.tests = web.TestFile{Path: v.String("test20conffile"), Name: v.String("test20name"), Base: s.url, Port: v.String("port"), Client: v.String("testclient"),
@@ -157,7 +157,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(ctx, op.Params)
 	// A server whose files were uninstalled while it runs must still be monitored and stopped.
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	}
 	routine := s.upkeep(ctx, a.Dir, op)
 	routine.Unreadable = err

@@ -106,7 +106,7 @@ func (s server) httpAddress(ctx context.Context, master int) string {
 	}()
 	select {
 	case n := <-read:
-		return n.httpAddress(daemon.Held(master))
+		return n.httpAddress(daemon.ListenAddresses(master))
 	case <-ctx.Done():
 		return ""
 	}

@@ -154,7 +154,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(op.Params)
 	// A server whose files were uninstalled while it runs must still be monitored and stopped.
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon().Present(ctx)) {
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	}
 	d := s.daemon()
 	routine := routinecheck.Server{

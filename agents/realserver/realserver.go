@@ -70,7 +70,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if mayBeRunning && (op.Action == resources.ActionStop || op.IsProbe()) {
 			return failed("the resource's parameters have changed since it was started, and the new values are not valid: " + err.Error())
 		}
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

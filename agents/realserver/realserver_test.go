@@ -105,7 +105,7 @@ const (
 func (r *rig) wireAnswers(addr string, within time.Duration) bool {
 	r.t.Helper()
 	ip := netip.MustParseAddr(addr)
-	ask := frame.Detect(r.w.FarHW, ip).Marshal
+	ask := frame.DuplicateProbe(r.w.FarHW, ip).Marshal
 	if ip.Is4() {
 		ask = frame.ARP{Dest: frame.Broadcast, Source: r.w.FarHW, Op: frame.Request, SenderHW: r.w.FarHW, Sender: netip.MustParseAddr("192.0.2.2"), TargetHW: make(net.HardwareAddr, 6), Target: ip}.Marshal
 	}

@@ -46,7 +46,7 @@ type route struct {
 func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	r, err := readRoute(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	if r.skip {
 		return skipped(op)
@@ -105,7 +105,7 @@ func (Route) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	gone := func() bool { return ocferr.Is(r.monitor(), resources.NotRunning) }
 	concerns := func(m syscall.NetlinkMessage) bool {
-		return m.Header.Type == unix.RTM_DELROUTE || m.Header.Type == unix.RTM_DELADDR || links.Fails(m)
+		return m.Header.Type == unix.RTM_DELROUTE || m.Header.Type == unix.RTM_DELADDR || links.ReportsFailure(m)
 	}
 	return links.AwaitRoute(ctx, r.to, gone, concerns, links.Devices, links.Addresses4, links.Addresses6)
 }

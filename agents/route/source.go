@@ -37,7 +37,7 @@ type source struct {
 func (Source) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := readSource(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

@@ -95,7 +95,7 @@ func readCheckParams(params map[string]string) (checkParams, error) {
 func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result {
 	q, err := readCheckParams(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	file := c.cfg.state(resources.CheckAgent, op)
 	runs, err := file.read(nil)

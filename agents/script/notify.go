@@ -113,7 +113,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 		err = commands(&NotifyMetadata, v, "master", "backup", "fault", "stop", "any")
 	}
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	var s notifyRecord
 	file := n.cfg.state("notify", op)

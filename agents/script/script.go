@@ -71,14 +71,14 @@ func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	if err := commands(&Metadata, v, "start", "stop", "check"); err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	for _, count := range []string{"rise", "fall"} {
 		if v.Int(count) < 1 {
-			return ocferr.Configured(Metadata.Wrong(count, "the value must be at least 1"))
+			return ocferr.InvalidParameters(Metadata.Wrong(count, "the value must be at least 1"))
 		}
 	}
 	switch op.Action {

@@ -109,7 +109,7 @@ func readTrack(params map[string]string) (resources.Values, error) {
 func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result {
 	v, err := readTrack(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	var r reading
 	file := t.cfg.state("track", op)

@@ -136,7 +136,7 @@ func (c serverCheck) ask(ctx context.Context) error {
 	case errors.Is(err, probe.ErrOutOfReach):
 		return nil
 	case probe.IsFull(err):
-		return hangcheck.NoRoom(err)
+		return hangcheck.TooManyClients(err)
 	}
 	return err
 }

@@ -136,7 +136,7 @@ func (a *Agent) processes(st State, known runRecord) []int {
 	}
 	units, _ := procfs.Systemd()
 	inSessions := units.MembersOfAny(func(unit string) bool { return strings.HasPrefix(unit, "session-") })
-	return slices.DeleteFunc(inSessions, func(pid int) bool { return !procfs.Began(pid, "INVOCATION_ID="+st.Invocation) })
+	return slices.DeleteFunc(inSessions, func(pid int) bool { return !procfs.StartedWithEnv(pid, "INVOCATION_ID="+st.Invocation) })
 }
 
 func (a *Agent) members(st State) []int {

@@ -157,7 +157,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	// A machine may have thousands of addresses, so each watcher reacts only to messages that may concern it.
 	concerns := func(m syscall.NetlinkMessage) bool {
 		removed := m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice())
-		return removed || links.Fails(m) && (index == 0 || links.Of(m) == index)
+		return removed || links.ReportsFailure(m) && (index == 0 || links.DeviceIndex(m) == index)
 	}
 	return links.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
 }

@@ -187,7 +187,7 @@ func (p attachPoint) request(ip netip.Addr) []byte {
 		}
 		return request.Marshal()
 	}
-	request := frame.Detect(p.hw(), ip)
+	request := frame.DuplicateProbe(p.hw(), ip)
 	if from.IsValid() {
 		request.From = from
 		request.Link = p.hw()

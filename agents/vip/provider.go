@@ -80,7 +80,7 @@ func (p provider) installed() error {
 func TellProvider(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	p := c.provider
 	if len(p.words) == 0 {

@@ -100,7 +100,7 @@ func (c config) relayed(p attachPoint, mac string) (bool, error) {
 // probe builds a probe for the address, to one MAC address, or to all if to is nil.
 func (c config) probe(p attachPoint, to net.HardwareAddr) (b []byte) {
 	if c.ip.Is6() {
-		b = frame.Detect(p.hw(), c.ip).Marshal()
+		b = frame.DuplicateProbe(p.hw(), c.ip).Marshal()
 	} else {
 		b = frame.Probe(p.hw(), c.ip).Marshal()
 	}

@@ -313,7 +313,7 @@ func TestAQuestionIsNoClaim(t *testing.T) {
 	asking.Go(func() {
 		for tick := time.Tick(time.Millisecond); t.Context().Err() == nil; <-tick {
 			far.Send(frame.Probe(r.w.FarHW, free4).Marshal())
-			far.Send(frame.Detect(r.w.FarHW, free6).Marshal())
+			far.Send(frame.DuplicateProbe(r.w.FarHW, free6).Marshal())
 		}
 	})
 	for ip, want := range map[string]bool{free4.String(): false, free6.String(): false, "192.0.2.2": true, "2001:db8::2": true} {

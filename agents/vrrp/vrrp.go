@@ -56,7 +56,7 @@ func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

@@ -65,7 +65,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	s, err := read(op.Params)
 	if err != nil {
-		return ocferr.Configured(err)
+		return ocferr.InvalidParameters(err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

@@ -144,7 +144,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.IsProbe() && s.active():
 		return resources.Result{Code: resources.ErrGeneric, Reason: "the site's parameters have changed since it was started, and the new values cannot be used: " + err.Error()}
 	default:
-		return ocferr.Absent(op, err)
+		return ocferr.ResultIfInstalled(op, err)
 	}
 	switch op.Action {
 	case resources.ActionStart:

@@ -74,10 +74,10 @@ func (p Process) pidFile() string { return p.File(".pid") }
 func (p Process) identity() string { return p.kind.settingsVariable() + "_PIDFILE=" + p.pidFile() }
 
 func (p Process) hasPID(pid int) bool {
-	return procfs.Name(pid) == p.kind.processName() && procfs.Began(pid, p.identity())
+	return procfs.Name(pid) == p.kind.processName() && procfs.StartedWithEnv(pid, p.identity())
 }
 
-func (p Process) isInOurNamespace(pid int) bool { return p.hasPID(pid) && procfs.Beside(pid) }
+func (p Process) isInOurNamespace(pid int) bool { return p.hasPID(pid) && procfs.OutsideContainers(pid) }
 
 // PID returns the process's PID, or 0 if it does not run.
 func (p Process) PID() int {

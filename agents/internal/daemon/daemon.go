@@ -72,7 +72,7 @@ func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	return func(pid int) bool {
 		isMaster := procfs.SessionOf(pid) == pid && procfs.Resembles(pid, d.Kind) && procfs.Is(pid, master)
 		// Ignore servers in other namespaces (Beside), and those that another resource has started (Rival).
-		return isMaster && procfs.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
+		return isMaster && procfs.OutsideContainers(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
 	}
 }
 

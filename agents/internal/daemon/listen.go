@@ -40,15 +40,15 @@ func Listens(ctx context.Context, master procfs.Process, network, addr string) e
 	if len(sockets) == 0 || len(held) == 0 { // no foreign socket, or the master has just exited
 		return nil
 	}
-	others := slices.DeleteFunc(procfs.Holders(sockets), func(p procfs.Process) bool { return p.Session == master.PID })
+	others := slices.DeleteFunc(procfs.SocketOwners(sockets), func(p procfs.Process) bool { return p.Session == master.PID })
 	if len(others) == 0 {
 		return nil // only old workers from before a reload
 	}
 	return retry.Final(TakenError{others[0], addr})
 }
 
-// Held returns the TCP addresses at which a process listens, sorted.
-func Held(pid int) (addrs []netip.AddrPort) {
+// ListenAddresses returns the TCP addresses at which a process listens, sorted.
+func ListenAddresses(pid int) (addrs []netip.AddrPort) {
 	files := procfs.Files(pid)
 	for _, l := range tcpListeners() {
 		if slices.Contains(files, l.name) {
@@ -97,7 +97,7 @@ func Listeners(port uint16) (names []string) {
 			sockets = append(sockets, l.name)
 		}
 	}
-	for _, p := range procfs.Holders(sockets) {
+	for _, p := range procfs.SocketOwners(sockets) {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)

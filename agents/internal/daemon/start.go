@@ -142,7 +142,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 
 // anyProcess reports whether any process has the server's configuration file.
 func (d Daemon) anyProcess(ctx context.Context) bool {
-	ours := func(p procfs.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && procfs.Beside(p.PID) }
+	ours := func(p procfs.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && procfs.OutsideContainers(p.PID) }
 	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
 		return true
 	}

@@ -56,7 +56,7 @@ func TestRoundTripAndClaims(t *testing.T) {
 			t.Errorf("claims of %+v", got)
 		}
 	}
-	for _, n := range []Neighbour{Unsolicited(hw, ip6), Detect(hw, ip6)} {
+	for _, n := range []Neighbour{Unsolicited(hw, ip6), DuplicateProbe(hw, ip6)} {
 		got, err := ParseNeighbour(n.Marshal())
 		if err != nil || !reflect.DeepEqual(got, n) {
 			t.Errorf("got %+v, %v\nwant %+v", got, err, n)
@@ -65,7 +65,7 @@ func TestRoundTripAndClaims(t *testing.T) {
 			t.Errorf("claims of %+v", got)
 		}
 	}
-	if _, err := ParseARP(Detect(hw, ip6).Marshal()); !errors.Is(err, ErrOther) {
+	if _, err := ParseARP(DuplicateProbe(hw, ip6).Marshal()); !errors.Is(err, ErrOther) {
 		t.Errorf("ARP reader on IPv6: %v", err)
 	}
 }
@@ -86,7 +86,7 @@ func FuzzARP(f *testing.F) {
 
 func FuzzNeighbour(f *testing.F) {
 	f.Add(Unsolicited(hw, ip6).Marshal())
-	f.Add(Detect(hw, ip6).Marshal())
+	f.Add(DuplicateProbe(hw, ip6).Marshal())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, err := ParseNeighbour(b)
 		if err != nil {

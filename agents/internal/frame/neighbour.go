@@ -42,8 +42,8 @@ func Unsolicited(hw net.HardwareAddr, ip netip.Addr) Neighbour {
 	}
 }
 
-// Detect returns a solicitation that asks who has ip, without claiming it (RFC 4862, 5.4.2).
-func Detect(hw net.HardwareAddr, ip netip.Addr) Neighbour {
+// DuplicateProbe returns a solicitation that asks who has ip, without claiming it (RFC 4862, 5.4.2).
+func DuplicateProbe(hw net.HardwareAddr, ip netip.Addr) Neighbour {
 	to := solicited(ip)
 	return Neighbour{Dest: multicast(to), Source: hw, From: netip.IPv6Unspecified(), To: to, Target: ip}
 }

@@ -58,8 +58,8 @@ var ErrHung = errors.New("the server is hung")
 // TurnedAway marks an error as the server's own reply that it is busy.
 func TurnedAway(why error) error { return turnedAway{error: why} }
 
-// NoRoom is like [TurnedAway] for the reply "too many clients".
-func NoRoom(why error) error { return turnedAway{error: why, noRoom: true} }
+// TooManyClients is like [TurnedAway] for the reply "too many clients".
+func TooManyClients(why error) error { return turnedAway{error: why, noRoom: true} }
 
 type turnedAway struct {
 	error

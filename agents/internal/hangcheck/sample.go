@@ -134,7 +134,7 @@ func (s *sampler) holders(sockets []string) []procfs.Process {
 	if len(members) > 0 {
 		return procfs.Living(members)
 	}
-	found := procfs.Holders(sockets)
+	found := procfs.SocketOwners(sockets)
 	s.units = nil
 	for _, p := range found {
 		if p.PID != 1 {

@@ -132,15 +132,15 @@ func await(ctx context.Context, changed func() bool, isRelevant func(syscall.Net
 	return false
 }
 
-// Fails reports whether a netlink message is about a device that is deleted, is down or has no carrier.
-func Fails(m syscall.NetlinkMessage) bool {
+// ReportsFailure reports whether a netlink message is about a device that is deleted, is down or has no carrier.
+func ReportsFailure(m syscall.NetlinkMessage) bool {
 	const works = unix.IFF_UP | unix.IFF_LOWER_UP
 	return m.Header.Type == unix.RTM_DELLINK ||
 		m.Header.Type == unix.RTM_NEWLINK && len(m.Data) >= unix.SizeofIfInfomsg && nl.DeserializeIfInfomsg(m.Data).Flags&works != works
 }
 
-// Of returns the index of the device that an announcement of [Devices] or of addresses is about.
-func Of(m syscall.NetlinkMessage) int {
+// DeviceIndex returns the index of the device that an announcement of [Devices] or of addresses is about.
+func DeviceIndex(m syscall.NetlinkMessage) int {
 	if len(m.Data) < 8 {
 		return 0
 	}

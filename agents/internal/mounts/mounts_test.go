@@ -205,7 +205,7 @@ func TestGone(t *testing.T) {
 	}
 	polled, result := make(chan struct{}, 8), make(chan bool)
 	go func() {
-		gone, err := Gone(t.Context(), func(table Table) bool {
+		gone, err := AwaitGone(t.Context(), func(table Table) bool {
 			_, there := table.At(dir)
 			polled <- struct{}{}
 			return there

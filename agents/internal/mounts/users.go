@@ -189,8 +189,8 @@ func boundSockets(dir string) map[string]bool {
 	return found
 }
 
-// Elsewhere returns one process from each other mount namespace in which the file system dev is mounted.
-func Elsewhere(dev string) (in []procfs.Process) {
+// InOtherNamespaces returns one process from each other mount namespace in which the file system dev is mounted.
+func InOtherNamespaces(dev string) (in []procfs.Process) {
 	for _, ns := range otherNamespaces() {
 		if p, ok := procfs.Find(ns.PIDs[0]); ok && len(ns.table.Of(dev)) > 0 {
 			in = append(in, p)

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Gone waits until holds returns false for the mount table, and then returns true. It returns false if ctx ends first,
+// AwaitGone waits until holds returns false for the mount table, and then returns true. It returns false if ctx ends first,
 // or on an error. It sleeps until the kernel reports a change (proc(5): poll of mountinfo).
-func Gone(ctx context.Context, holds func(Table) bool) (bool, error) {
+func AwaitGone(ctx context.Context, holds func(Table) bool) (bool, error) {
 	// With os.Open, Go's runtime would poll the file too, and whoever polls first consumes the event.
 	table, err := unix.Open("/proc/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -69,14 +69,14 @@ func Result(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// Configured returns the result for invalid parameters.
-func Configured(err error) resources.Result {
+// InvalidParameters returns the result for invalid parameters.
+func InvalidParameters(err error) resources.Result {
 	return Result(context.Background(), With(resources.ErrConfigured, err))
 }
 
-// Absent is like [Result], but takes ErrInstalled to mean that the service cannot be running here, as when its storage
+// ResultIfInstalled is like [Result], but takes ErrInstalled to mean that the service cannot be running here, as when its storage
 // is not mounted. A stop then succeeds, and a probe finds nothing.
-func Absent(op resources.Op, err error) resources.Result {
+func ResultIfInstalled(op resources.Op, err error) resources.Result {
 	if Is(err, resources.ErrInstalled) {
 		if op.Action == resources.ActionStop {
 			return resources.Result{Reason: err.Error()}

@@ -42,7 +42,7 @@ func TestAbsent(t *testing.T) {
 		{resources.Op{Action: resources.ActionStart}, missing, resources.ErrInstalled},
 		{resources.Op{Action: resources.ActionStop}, With(resources.ErrConfigured, errors.New("x")), resources.ErrConfigured},
 	} {
-		if got := Absent(c.op, c.err); got.Code != c.want {
+		if got := ResultIfInstalled(c.op, c.err); got.Code != c.want {
 			t.Errorf("%s with %v is %d, want %d", c.op.Action, c.err, got.Code, c.want)
 		}
 	}

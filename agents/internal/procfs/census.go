@@ -157,9 +157,9 @@ func EarlySockets(pid int) []string {
 	return sockets
 }
 
-// Holders lists the processes that have one of some listening sockets, which are named as in [Files]. It reads all
+// SocketOwners lists the processes that have one of some listening sockets, which are named as in [Files]. It reads all
 // descriptors of the machine only if a socket is not among the early ones of any process.
-func Holders(sockets []string) []Process {
+func SocketOwners(sockets []string) []Process {
 	missing := map[string]bool{}
 	for _, s := range sockets {
 		missing[s] = true

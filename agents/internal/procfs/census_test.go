@@ -112,7 +112,7 @@ func TestHolderOfALateDescriptor(t *testing.T) {
 	}
 	t.Cleanup(func() { cmd.Wait() })
 	file.Close()
-	if found := Holders([]string{fmt.Sprintf("socket:[%d]", st.Ino)}); len(found) != 1 || found[0].PID != cmd.Process.Pid {
+	if found := SocketOwners([]string{fmt.Sprintf("socket:[%d]", st.Ino)}); len(found) != 1 || found[0].PID != cmd.Process.Pid {
 		t.Errorf("found %v, want process %d", found, cmd.Process.Pid)
 	}
 }

@@ -145,7 +145,7 @@ func TestBeganIsKnownFromTheFirstMoment(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				ours, other := Began(cmd.Process.Pid, "MINE=yes", "OF=us"), Began(cmd.Process.Pid, "MINE=ye")
+				ours, other := StartedWithEnv(cmd.Process.Pid, "MINE=yes", "OF=us"), StartedWithEnv(cmd.Process.Pid, "MINE=ye")
 				in.Close()
 				cmd.Wait()
 				if !ours || other {

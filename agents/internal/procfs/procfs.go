@@ -51,8 +51,8 @@ func Find(pid int) (Process, bool) {
 // execTime bounds how long /proc may show no arguments and no environment for a process that is in execve.
 const execTime = 2 * time.Second
 
-// Began reports whether a living process was started with all these variables, each NAME=value, in its environment.
-func Began(pid int, variables ...string) bool {
+// StartedWithEnv reports whether a living process was started with all these variables, each NAME=value, in its environment.
+func StartedWithEnv(pid int, variables ...string) bool {
 	env, alive := environ(pid)
 	return alive && !slices.ContainsFunc(variables, func(v string) bool { return !bytes.Contains(env, []byte("\x00"+v+"\x00")) })
 }
@@ -158,8 +158,8 @@ func Session(sid int) []Process {
 	return Select(func(pid int) bool { return SessionOf(pid) == sid })
 }
 
-// Beside reports whether a process has this process's root directory and network namespace, and so is not in a container.
-func Beside(pid int) bool {
+// OutsideContainers reports whether a process has this process's root directory and network namespace, and so is not in a container.
+func OutsideContainers(pid int) bool {
 	for _, part := range []string{"root", "ns/net"} {
 		own, err := os.Stat("/proc/self/" + part)
 		if err != nil {

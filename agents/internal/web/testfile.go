@@ -92,7 +92,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	if t.match, err = regexp.Compile("(?i)" + k["match"]); err != nil {
 		return t, fmt.Errorf("match: %w", err)
 	}
-	page, err := OnServer(k["url"], f.Base, f.Port)
+	page, err := ResolvePage(k["url"], f.Base, f.Port)
 	if err != nil {
 		return t, errors.New("the test's url line is not a valid URL or path")
 	}

@@ -170,8 +170,8 @@ func alive(ctx context.Context, addr string, proxied bool) error {
 	return err
 }
 
-// OnServer turns page, a URL or a path, into a URL. A path is resolved against base or, if base is "", against 127.0.0.1:port.
-func OnServer(page, base, port string) (string, error) {
+// ResolvePage turns page, a URL or a path, into a URL. A path is resolved against base or, if base is "", against 127.0.0.1:port.
+func ResolvePage(page, base, port string) (string, error) {
 	if page == "" || strings.HasPrefix(page, "http") {
 		return page, nil
 	}

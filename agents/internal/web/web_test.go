@@ -46,7 +46,7 @@ func TestOnServer(t *testing.T) {
 		{"", "", "", ""}, {"/a?b", "", "", "http://127.0.0.1:80/a?b"}, {"a", "", "8080", "http://127.0.0.1:8080/a"},
 		{"/a", "https://web.example:444/status", "80", "https://web.example:444/a"}, {"http://x/", "http://y/", "", "http://x/"},
 	} {
-		if got, err := OnServer(c[0], c[1], c[2]); got != c[3] || err != nil {
+		if got, err := ResolvePage(c[0], c[1], c[2]); got != c[3] || err != nil {
 			t.Errorf("%q on %q, port %q: %q, %v; want %q", c[0], c[1], c[2], got, err, c[3])
 		}
 	}

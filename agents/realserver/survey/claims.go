@@ -65,7 +65,7 @@ func ask(ctx context.Context, link *netlink.LinkAttrs, vips []netip.Addr) (heard
 	for _, vip := range vips {
 		marshalProbe := frame.Probe(link.HardwareAddr, vip).Marshal
 		if vip.Is6() {
-			marshalProbe = frame.Detect(link.HardwareAddr, vip).Marshal
+			marshalProbe = frame.DuplicateProbe(link.HardwareAddr, vip).Marshal
 		}
 		if err := unix.Send(fd, marshalProbe(), 0); err != nil {
 			return nil, err

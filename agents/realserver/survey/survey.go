@@ -174,7 +174,7 @@ func Module(name string) string {
 func Listeners(port uint16) []string { return daemon.Listeners(port) }
 
 // ListensAt returns the TCP addresses at which a process listens.
-func ListensAt(pid int) []netip.AddrPort { return daemon.Held(pid) }
+func ListensAt(pid int) []netip.AddrPort { return daemon.ListenAddresses(pid) }
 
 // replies returns the rules for replies from ports, with the gateway of their table.
 func replies() (rs []Reply) {

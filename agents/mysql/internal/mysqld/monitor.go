@@ -65,7 +65,7 @@ func (s Server) readTable(ctx context.Context) error {
 func markBusy(err error) error {
 	switch {
 	case session.IsTooManyConnections(err):
-		return hangcheck.NoRoom(fmt.Errorf(session.NoRoom, err))
+		return hangcheck.TooManyClients(fmt.Errorf(session.NoRoom, err))
 	case session.IsLockTimeout(err):
 		return hangcheck.TurnedAway(fmt.Errorf("another client, such as a backup, holds a lock (%w)", err))
 	}
