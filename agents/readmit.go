@@ -71,7 +71,6 @@ func (a *deviceWaits) file(op resources.Op) string {
 	return filepath.Join(a.dir, url.PathEscape(cmp.Or(op.Instance, op.Resource))+".json")
 }
 
-// deviceWait is the content of a file.
 type deviceWait struct {
 	Resource string            `json:"resource"`
 	Node     string            `json:"node"`

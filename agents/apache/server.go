@@ -94,7 +94,6 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	return s, nil
 }
 
-// fromValues validates the parameters, and builds the server from them alone.
 func fromValues(v resources.Values) (server, error) {
 	s := server{program: v.String("httpd"), status: v.String("statusurl"), page: v.String("testurl"), graceful: v.Duration("graceful"), env: environment}
 	if s.program == layouts[1].program && !exists(s.program) { // the default of ocf:heartbeat:apache, even on Debian
@@ -143,7 +142,6 @@ func staysInForeground(define string) bool {
 	return define == "FOREGROUND" || define == "NO_DETACH" || define == "ONE_PROCESS"
 }
 
-// readFiles reads the environment and the configuration.
 func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 	if _, err := os.Stat(s.program); err != nil {
 		return fmt.Errorf("cannot find the apache binary: %w", err)

@@ -207,7 +207,6 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 	return errors.Join(errs...)
 }
 
-// validate checks required options, and combinations of options.
 func (s Spec) validate() error {
 	var errs []error
 	problem := func(option, text string) {

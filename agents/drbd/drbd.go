@@ -81,7 +81,6 @@ const (
 	scoreUpToDate            // up to date, and this node is primary or sees its peer
 )
 
-// read parses and checks the parameters of an operation.
 func (a *Agent) read(op resources.Op) (m mirror, err error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
@@ -359,7 +358,6 @@ func (m mirror) monitor(ctx context.Context) error {
 // delay the failover after a stop or the loss of the peer.
 const scoreDelay = 10 * time.Second
 
-// updateScore sets the promotion score that fits the state s.
 func (m mirror) updateScore(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
 	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
@@ -414,5 +412,4 @@ func (m mirror) score(s State) int {
 	return m.scores[scoreConsistent]
 }
 
-// sleepBriefly waits for pollInterval. It returns false if ctx ends first.
 func sleepBriefly(ctx context.Context) bool { return retry.Sleep(ctx, pollInterval) }

@@ -135,7 +135,6 @@ func failed(err error) resources.Result {
 	return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
 }
 
-// pause returns how long the operation is to take.
 func (a *Agent) pause(v resources.Values, op resources.Op) time.Duration {
 	if a.meta != &delayMeta {
 		return v.Duration("op_sleep")

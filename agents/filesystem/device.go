@@ -15,7 +15,6 @@ import (
 	"systole/agents/process"
 )
 
-// device is the configured device, as found on this node.
 type device struct {
 	path string
 	dev  string // "major:minor"; "" for an image file that is not attached to a loop device
@@ -24,7 +23,6 @@ type device struct {
 // errNoDevice means that the configured device does not exist on this node.
 var errNoDevice = errors.New("no such device on this node")
 
-// find resolves the configured device on this node.
 func (c config) find(ctx context.Context) (device, error) {
 	path := c.device
 	if tag, ok := c.tag(); ok {
@@ -135,7 +133,6 @@ func sameExport(a, b string) bool {
 // environment is for mount's and fsck's helpers.
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// run runs a program of the system.
 func run(ctx context.Context, name string, args ...string) (process.Exit, error) {
 	for _, dir := range []string{"/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
 		path := filepath.Join(dir, name)

@@ -235,7 +235,6 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	return nil
 }
 
-// mountError turns the output of mount(8) into one line.
 func mountError(text string) string {
 	return cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(text, "dmesg(1) may have more information after failed mount system call.", "")), " "), "the command failed or was killed, and printed nothing")
 }

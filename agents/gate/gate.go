@@ -65,7 +65,6 @@ func (c config) monitor(ctx context.Context, p childproc.Process, op resources.O
 	return ocferr.Result(ctx, ocferr.Errorf(resources.NotRunning, "the gate's process is not running"))
 }
 
-// readNotice returns why the gate is closed, or "" while it is open.
 func readNotice(file string) string {
 	text, _ := os.ReadFile(file)
 	return string(text)

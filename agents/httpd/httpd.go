@@ -66,7 +66,6 @@ func New(cfg Config) *Agent { return &Agent{cfg} }
 // MetaData returns the agent's OCF metadata as XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// server holds the parameters of one resource.
 type server struct {
 	self    string
 	addr    string

@@ -128,7 +128,6 @@ func (k *reconciler) apply(op table.Op) error {
 	return err
 }
 
-// results returns the newest status of each check, by key.
 func (k *reconciler) results() map[string]check.Status {
 	m := make(map[string]check.Status, len(k.checks))
 	for key, s := range k.checks {
@@ -260,7 +259,6 @@ func (k *reconciler) restore(path string) error {
 	return k.updateRecord(func(r *record) { r.Former = without(r.Former, path) })
 }
 
-// syncTimeouts sets the kernel's timeouts of connections.
 func (k *reconciler) syncTimeouts() error {
 	have, err := k.kernel.Timeouts()
 	if err != nil {

@@ -123,7 +123,6 @@ func (i instance) listen() (*os.File, error) {
 	return l.File()
 }
 
-// await waits for the process's end.
 func (i instance) await(ctx context.Context, pid int) error {
 	h, err := openProcess(pid)
 	if h == nil {

@@ -202,7 +202,6 @@ func (q Routes) selects(r Route) bool {
 	return q.Device == 0 || onDevice(r.Hop) || slices.ContainsFunc(r.Multipath, onDevice)
 }
 
-// parseRoute reads a struct rtmsg and its attributes. The route refers to b.
 func parseRoute(b []byte) (r Route, ok bool) {
 	if len(b) < unix.SizeofRtMsg || Family(b[0]) != IPv4 && Family(b[0]) != IPv6 {
 		return r, false
@@ -229,7 +228,6 @@ func parseRoute(b []byte) (r Route, ok bool) {
 	return r, r.To.IsValid() && native.Uint32(b[8:])&unix.RTM_F_CLONED == 0
 }
 
-// parseHops reads a list of struct rtnexthop.
 func parseHops(b []byte) (all []Hop) {
 	for len(b) >= unix.SizeofRtNexthop {
 		size := int(native.Uint16(b))

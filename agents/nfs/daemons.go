@@ -146,7 +146,6 @@ func endProcess(ctx context.Context, pid int) (ended bool) {
 	return h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: termGrace}, procfs.Step{Signal: unix.SIGKILL, Grace: killGrace})
 }
 
-// stopOrder lists the daemons that stop with the server, in order.
 func (s server) stopOrder() []string {
 	names := []string{"rpc.mountd", "nfsdcld", "rpc.idmapd"}
 	if s.v3 {

@@ -26,7 +26,6 @@ func NewExporter() *Exporter { return &Exporter{system} }
 // MetaData returns the agent's OCF metadata in XML.
 func (*Exporter) MetaData(context.Context) ([]byte, error) { return ExportMetadata.XML(), nil }
 
-// exports is the parsed parameters of an exportfs resource.
 type exports struct {
 	want    []export // every directory for every client
 	options string   // without fsid
@@ -151,7 +150,6 @@ func find(ctx context.Context, have []export, want export) (export, bool) {
 	return export{}, false
 }
 
-// canonical normalises the spelling of a client, for comparisons.
 func canonical(client string) string {
 	host, mask, _ := strings.Cut(strings.ToLower(client), "/")
 	if ip, err := netip.ParseAddr(host); err == nil {

@@ -66,7 +66,6 @@ const usualLog = "/var/log/nginx/error.log"
 
 var usualFiles = []string{"/etc/nginx/nginx.conf", "/usr/local/nginx/conf/nginx.conf"}
 
-// read builds the server from the parameters and the configuration file.
 func read(ctx context.Context, params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -223,7 +222,6 @@ func accepting(p procfs.Process) bool { return p.Command == "nginx: worker proce
 
 func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
 
-// test has nginx check its configuration.
 func (s server) test(ctx context.Context) error {
 	_, err := daemon.Run(ctx, process.Command{Path: s.program, Args: append([]string{"-t", "-q"}, s.args()...), Env: environment})
 	if master, running := s.daemon(ctx).Running(ctx); running && err == nil {
@@ -237,7 +235,6 @@ func (s server) launch(ctx context.Context) error {
 	return err
 }
 
-// daemon describes how to recognise the server's processes.
 func (s server) daemon(ctx context.Context) daemon.Daemon {
 	builtIn := sync.OnceValue(func() string {
 		built, _ := s.builtIn(ctx)

@@ -59,7 +59,6 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 
 const defaultPIDFile = "/run/php-fpm.pid"
 
-// read builds the server from the parameters and the configuration files.
 func read(params map[string]string) (server, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -185,7 +184,6 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return routine.Review(ctx, ocferr.Result(ctx, err))
 }
 
-// daemon describes how to recognise the server's processes.
 func (s server) daemon() daemon.Daemon {
 	return daemon.Daemon{
 		Name: "php-fpm", PIDFile: s.pidfile, Log: s.log, Match: s.match,
@@ -360,7 +358,6 @@ func (s server) probeAddress() (network, addr string) {
 	return "", ""
 }
 
-// checkLevel10 pings the pools, and checks their queues.
 func (s server) checkLevel10(ctx context.Context) error {
 	if err := ping(ctx, s.all()); err != nil {
 		return err
@@ -368,7 +365,6 @@ func (s server) checkLevel10(ctx context.Context) error {
 	return s.checkQueues(ctx)
 }
 
-// ping asks pools whether they answer.
 func ping(ctx context.Context, pools []pool) error {
 	for _, p := range pools {
 		if p.listen == "" {

@@ -186,7 +186,6 @@ func (a *Agent) saveDraining(ctx context.Context, user string, draining bool) er
 	return b.save()
 }
 
-// join puts two notes into one line.
 func join(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(s string) bool { return s == "" }), "; ")
 }

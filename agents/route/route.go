@@ -30,7 +30,6 @@ type Route struct{}
 // MetaData returns the agent's OCF metadata as XML.
 func (Route) MetaData(context.Context) ([]byte, error) { return RouteMetadata.XML(), nil }
 
-// route holds the parameters of a Route resource.
 type route struct {
 	to      netip.Prefix
 	device  string
@@ -178,7 +177,6 @@ func (r route) String() string {
 	return words("route to", r.to.String(), "via", gateway, "dev", r.device, "src", source)
 }
 
-// toNetlink converts the route for the kernel.
 func (r route) toNetlink() (netlink.Route, error) {
 	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: int(netquery.FamilyOf(r.to.Addr())),
 		Protocol: unix.RTPROT_STATIC, Priority: r.metric}

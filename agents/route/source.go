@@ -23,7 +23,6 @@ type Source struct{}
 // MetaData returns the agent's OCF metadata as XML.
 func (Source) MetaData(context.Context) ([]byte, error) { return SourceMetadata.XML(), nil }
 
-// source holds the parameters of an IPsrcaddr resource.
 type source struct {
 	ip     netip.Addr
 	bits   int // the subnet's prefix length; -1 takes it from the route

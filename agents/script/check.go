@@ -68,7 +68,6 @@ func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg, tallies: map[st
 // MetaData returns the agent's OCF metadata in XML.
 func (*Checker) MetaData(context.Context) ([]byte, error) { return CheckMetadata.XML(), nil }
 
-// checkParams are the parsed parameters of a check resource.
 type checkParams struct {
 	spec      check.Spec
 	at        netip.AddrPort
@@ -158,7 +157,6 @@ func (q checkParams) ask(ctx context.Context) error {
 	return nil
 }
 
-// statusOf classifies the error of one check as pass, fail or silent.
 func (q checkParams) statusOf(answer error) resources.Standing {
 	unanswered := errors.Is(answer, context.DeadlineExceeded) || errors.Is(answer, probe.ErrUnusable)
 	switch {

@@ -56,7 +56,6 @@ const (
 	stopped state = "STOP"
 )
 
-// notifyRecord is the state file of an instance.
 type notifyRecord struct {
 	Promoted  bool  `json:"promoted"`
 	Announced state `json:"told"` // the last state whose programs were started

@@ -56,7 +56,6 @@ var TrackMetadata = resources.Metadata{
 // maxTracked bounds the number, so that a score made from it is not INFINITY.
 const maxTracked = 500_000
 
-// reading is the state file of an instance.
 type reading struct {
 	Published int           `json:"counts"` // the value of the node attribute
 	Seen      int           `json:"seen"`   // the latest number

@@ -26,7 +26,6 @@ const (
 	listenGrace = time.Minute
 )
 
-// serverCheck is what the parameters of a monitor ask for.
 type serverCheck struct {
 	spec    check.Spec
 	address netip.AddrPort
@@ -127,7 +126,6 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 	return ctx, cancel
 }
 
-// ask runs the check once.
 func (c serverCheck) ask(ctx context.Context) error {
 	spec := c.spec
 	spec.Timeout = c.attemptTimeout(ctx)

@@ -52,7 +52,6 @@ func (o processKind) after(seen processKind) processKind {
 	return o
 }
 
-// runRecord is what is stored about one run of a unit.
 type runRecord struct {
 	Invocation string
 	Occupant   processKind // what the run has left running

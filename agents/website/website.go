@@ -87,7 +87,6 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-// site holds the parameters of one resource.
 type site struct {
 	pages     pagecheck.Site
 	directory string

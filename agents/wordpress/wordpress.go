@@ -69,7 +69,6 @@ func New(cfg Config) Agent {
 // MetaData returns the agent's OCF metadata as XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// site holds the parameters of one resource.
 type site struct {
 	docroot, contentDir, uploads, config string
 	settings                             string
@@ -88,7 +87,6 @@ type site struct {
 	name       string
 }
 
-// read parses and validates the parameters.
 func (a Agent) read(op resources.Op) (site, error) {
 	name := cmp.Or(op.Instance, op.Resource)
 	secretFile := filepath.Join(a.cfg.RunDir, strings.NewReplacer("/", "_", ":", "_").Replace(name)+".php")
@@ -290,7 +288,6 @@ func (s site) checkDatabase(ctx context.Context) error {
 	return nil
 }
 
-// versionAttr returns the node attribute with the version of the site's files.
 func (s site) versionAttr() string { return s.name + "-version" }
 
 // announce publishes this node's WordPress version, and warns if a node with a running instance has another release.
@@ -354,7 +351,6 @@ func (s site) version() (string, error) {
 	return string(m[1]), nil
 }
 
-// ids returns the numbers of user and group.
 func (s site) ids() (uid, gid int, err error) {
 	u, err := user.Lookup(s.user)
 	if err != nil {

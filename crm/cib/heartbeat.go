@@ -198,7 +198,6 @@ func (u *upgrader) conditions(set *Element) *Element {
 	return meta
 }
 
-// withNewIDs returns a copy of e in which all ids are new.
 func (u *upgrader) withNewIDs(e *Element) *Element {
 	if id, ok := e.Lookup("id"); ok {
 		e = e.With("id", u.newID(id))

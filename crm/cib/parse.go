@@ -253,7 +253,6 @@ func (p *parser) endTag(name string) error {
 	return nil
 }
 
-// close ends the innermost open element.
 func (p *parser) close() {
 	f := p.open[len(p.open)-1]
 	f.e.children = p.newChildren(p.kids[f.kidsFrom:])
@@ -487,7 +486,6 @@ func (p *parser) newChildren(kids []*Element) []*Element {
 	return children
 }
 
-// symbol is an interned tag or attribute name.
 type symbol struct {
 	text    string
 	noAttrs *attrPrefix // the root of the trie for tags of this name

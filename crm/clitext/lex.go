@@ -169,7 +169,6 @@ func statement(lines []string, firstLine int) (Statement, error) {
 	return s, nil
 }
 
-// cutSpace splits at the first white space.
 func cutSpace(s string) (before, after string, found bool) {
 	i := strings.IndexFunc(s, unicode.IsSpace)
 	if i < 0 {
@@ -178,7 +177,6 @@ func cutSpace(s string) (before, after string, found bool) {
 	return s[:i], strings.TrimSpace(s[i:]), true
 }
 
-// lexer splits into words, one character at a time.
 type lexer struct {
 	words  []word
 	word   word
@@ -224,7 +222,6 @@ func (l *lexer) next(r rune) {
 	}
 }
 
-// end closes the current word.
 func (l *lexer) end() {
 	if !l.inWord {
 		return

@@ -60,7 +60,6 @@ type Health struct {
 	cutOff     time.Duration // when this leader was last held up, or without a working majority
 }
 
-// nodeHealth is what Health knows about one node.
 type nodeHealth struct {
 	Replication
 	flapState

@@ -132,7 +132,6 @@ func control(r rune) bool {
 	return r < ' ' && !whitespace || r == 0xfffe || r == 0xffff
 }
 
-// decodeWindows1252 decodes the bytes that are not valid UTF-8 as Windows-1252.
 func decodeWindows1252(s string) string {
 	if utf8.ValidString(s) {
 		return s

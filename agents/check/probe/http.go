@@ -115,7 +115,6 @@ func (q *request) httpRequest(ctx context.Context) (*http.Request, error) {
 	return req, nil
 }
 
-// checkResponse compares an answer with what the check asks for.
 func (q *request) checkResponse(status int, body []byte) error {
 	switch {
 	case !q.Status.Has(status) && slices.Contains(overloadStatuses, status):

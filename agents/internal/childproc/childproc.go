@@ -65,7 +65,6 @@ func (k Kind) Of(dir string, op resources.Op) Process {
 	return Process{k, filepath.Join(dir, string(k)+"-"+url.PathEscape(cmp.Or(op.Instance, op.Resource)))}
 }
 
-// File returns the path of the resource's file with a suffix.
 func (p Process) File(suffix string) string { return p.stem + suffix }
 
 func (p Process) pidFile() string { return p.File(".pid") }
@@ -77,7 +76,9 @@ func (p Process) hasPID(pid int) bool {
 	return procfs.Name(pid) == p.kind.processName() && procfs.StartedWithEnv(pid, p.identity())
 }
 
-func (p Process) isInOurNamespace(pid int) bool { return p.hasPID(pid) && procfs.OutsideContainers(pid) }
+func (p Process) isInOurNamespace(pid int) bool {
+	return p.hasPID(pid) && procfs.OutsideContainers(pid)
+}
 
 // PID returns the process's PID, or 0 if it does not run.
 func (p Process) PID() int {
@@ -120,7 +121,6 @@ func Start[Settings any](ctx context.Context, p Process, settings Settings) erro
 	return nofollow.WriteFile(p.pidFile(), []byte(strconv.Itoa(pid)+"\n"), 0o644)
 }
 
-// Stop ends the process.
 func (p Process) Stop(ctx context.Context) error {
 	if err := process.EndAll(ctx, "the "+string(p.kind), p.isInOurNamespace); err != nil {
 		return err

@@ -88,7 +88,6 @@ func (d Daemon) pidFileMaster() (procfs.Process, bool) {
 	return p, ok && d.Kind(p) && d.Master(p)
 }
 
-// checkPIDFile returns an error if the pid file is another server's.
 func (d Daemon) checkPIDFile() error {
 	if p, ok := d.pidFileMaster(); ok && d.Match(p) == Foreign {
 		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",

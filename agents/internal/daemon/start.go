@@ -140,9 +140,10 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 	})
 }
 
-// anyProcess reports whether any process has the server's configuration file.
 func (d Daemon) anyProcess(ctx context.Context) bool {
-	ours := func(p procfs.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && procfs.OutsideContainers(p.PID) }
+	ours := func(p procfs.Process) bool {
+		return d.Kind(p) && d.Match(p) >= SameFile && procfs.OutsideContainers(p.PID)
+	}
 	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
 		return true
 	}
@@ -159,7 +160,6 @@ func (d Daemon) logSize() int64 {
 // maxLogged bounds how much of a log is searched for a reason.
 const maxLogged = 64 << 10
 
-// loggedSince returns what the server has logged after logOffset.
 func (d Daemon) loggedSince(logOffset int64) string {
 	if d.logSize() <= logOffset { // a device or a pipe has no size
 		return ""

@@ -62,7 +62,6 @@ func multicast(ip netip.Addr) net.HardwareAddr {
 	return net.HardwareAddr{0x33, 0x33, b[12], b[13], b[14], b[15]}
 }
 
-// Marshal returns the whole frame.
 func (n Neighbour) Marshal() []byte {
 	msg := make([]byte, 24, naLen)
 	msg[0] = typeSolicitation

@@ -58,7 +58,6 @@ var ErrHung = errors.New("the server is hung")
 // TurnedAway marks an error as the server's own reply that it is busy.
 func TurnedAway(why error) error { return turnedAway{error: why} }
 
-// TooManyClients is like [TurnedAway] for the reply "too many clients".
 func TooManyClients(why error) error { return turnedAway{error: why, noRoom: true} }
 
 type turnedAway struct {
@@ -136,7 +135,6 @@ func (s Server) hasSpare(ctx context.Context) bool {
 	return s.Spare != nil && s.Spare(ctx)
 }
 
-// round is the wait for one answer.
 type round struct {
 	Server
 	about   topic
@@ -224,7 +222,6 @@ func (w wrongAnswer) Unwrap() error { return w.error }
 // Wrong marks err as a wrong answer, so that it is not taken for silence even if the Question returns it only when cancelled.
 func Wrong(err error) error { return wrongAnswer{err} }
 
-// IsWrong reports whether an error is from [Wrong].
 func IsWrong(err error) bool {
 	_, wrong := errors.AsType[wrongAnswer](err)
 	return wrong

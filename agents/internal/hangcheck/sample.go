@@ -60,7 +60,6 @@ type sampler struct {
 	units []string
 }
 
-// socketSnapshot is one reading of the server's sockets.
 type socketSnapshot struct {
 	table socketTable
 	held  socketsByPID
@@ -204,7 +203,6 @@ func (r socketSnapshot) describe(threads map[int][]thread) sample {
 	return now
 }
 
-// socketsByPID are the inodes of sockets, by process.
 type socketsByPID map[int][]uint32
 
 // inodes picks the sockets from the files of a process.

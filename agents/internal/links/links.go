@@ -42,7 +42,6 @@ func Find(name string) (netlink.Link, error) {
 // longestName is the limit for an alternative device name (ALTIFNAMSIZ of linux/if.h).
 const longestName = 127
 
-// ValidName reports whether a device could have the name.
 func ValidName(name string) bool {
 	return len(name) <= longestName && !strings.ContainsAny(name, "/ :")
 }

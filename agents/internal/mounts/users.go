@@ -21,7 +21,6 @@ type User struct {
 	How string // "its working directory", "an open file"...
 }
 
-// String names it for a person.
 func (u User) String() string {
 	command := u.Command
 	if len(command) > maxCommand {

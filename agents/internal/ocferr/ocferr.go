@@ -15,10 +15,8 @@ type Error struct {
 	error
 }
 
-// Unwrap returns the cause.
 func (e Error) Unwrap() error { return e.error }
 
-// With gives an error a code.
 func With(code resources.Code, err error) error { return Error{code, err} }
 
 // Errorf is fmt.Errorf with a code.
@@ -69,7 +67,6 @@ func Result(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// InvalidParameters returns the result for invalid parameters.
 func InvalidParameters(err error) resources.Result {
 	return Result(context.Background(), With(resources.ErrConfigured, err))
 }

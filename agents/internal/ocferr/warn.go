@@ -86,7 +86,6 @@ type busy struct {
 
 func (b busy) Unwrap() error { return b.error }
 
-// Busyf returns the warning of a busy server.
 func Busyf(degree resources.Busy, format string, args ...any) error {
 	return busy{Errorf(resources.Degraded, format, args...), degree}
 }

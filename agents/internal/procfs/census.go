@@ -16,7 +16,6 @@ import (
 // PIDs lists all processes, zombies too.
 func PIDs() []int { return numbersIn("/proc", unlimited) }
 
-// Threads lists the threads of a process.
 func Threads(pid int) []int { return numbersIn(fmt.Sprintf("/proc/%d/task", pid), unlimited) }
 
 const unlimited = -1
@@ -60,7 +59,6 @@ func Living(pids []int) (ps []Process) {
 	return ps
 }
 
-// Named lists the living processes of a name.
 func Named(name string) []Process { return Select(func(pid int) bool { return Name(pid) == name }) }
 
 var (

@@ -63,7 +63,6 @@ func Variable(pid int, name string) (value string, ok bool) {
 	return env.lookup(name)
 }
 
-// Variables are an environment.
 type Variables struct{ text []byte }
 
 // Environment returns the environment with which a living process was started; false if it cannot be read.
@@ -103,7 +102,6 @@ func environ(pid int) (env []byte, alive bool) {
 	}
 }
 
-// parseStat reads /proc/PID/stat (proc(5)): pid (comm) state ppid pgrp session …
 func parseStat(stat string) (p Process, alive bool) {
 	open, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
 	if open < 0 || end < open {
@@ -153,7 +151,6 @@ func ParentOf(pid int) int {
 	return p.Parent
 }
 
-// Session lists the living processes of a session.
 func Session(sid int) []Process {
 	return Select(func(pid int) bool { return SessionOf(pid) == sid })
 }

@@ -29,20 +29,17 @@ type TestFile struct {
 	Agent, PathParam, NameParam string
 }
 
-// pageTest is one test, ready to run.
 type pageTest struct {
 	page   string
 	match  *regexp.Regexp
 	client []string // the program and its options; empty for the built-in client
 }
 
-// Validate returns an error unless the test can be run.
 func (f TestFile) Validate() error {
 	_, err := f.read()
 	return err
 }
 
-// Ask runs the test.
 func (f TestFile) Ask(ctx context.Context) error {
 	t, err := f.read()
 	if err != nil {
@@ -63,7 +60,6 @@ func (f TestFile) Ask(ctx context.Context) error {
 	return nil
 }
 
-// read finds the test in the file.
 func (f TestFile) read() (pageTest, error) {
 	text, err := os.ReadFile(f.Path)
 	if err != nil {

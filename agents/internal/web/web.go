@@ -30,7 +30,6 @@ const (
 	maxBody = 256 << 10
 )
 
-// Connect opens and closes a TCP connection.
 func Connect(ctx context.Context, addr string) error {
 	ctx, cancel := retry.RequestContext(ctx, minTimeout)
 	defer cancel()

@@ -135,7 +135,6 @@ func (d *Director) End(c config.Config) (hooks []Hook) {
 	return hooks
 }
 
-// service holds the inputs and results while one virtual service is decided.
 type service struct {
 	cfg    config.Virtual
 	in     Inputs

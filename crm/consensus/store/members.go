@@ -129,7 +129,6 @@ func (s *Store) Demote(ctx context.Context, id string) error {
 	})
 }
 
-// Remove removes a server from the cluster. It refuses as Demote does.
 func (s *Store) Remove(ctx context.Context, id string) error {
 	return s.changeMembers(ctx, "cannot remove "+id, id, func() raft.IndexFuture {
 		return s.raft.RemoveServer(raft.ServerID(id), 0, s.enqueueTimeout(ctx))

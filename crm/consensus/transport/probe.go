@@ -343,7 +343,6 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 	await(ctx, l.echoNow, m.probeDelay(p, 1))
 }
 
-// exchange sends an echo and reads its answer.
 func exchange(c net.Conn, buf []byte, within time.Duration) error {
 	if err := c.SetDeadline(time.Now().Add(within)); err != nil {
 		return err
@@ -355,7 +354,6 @@ func exchange(c net.Conn, buf []byte, within time.Duration) error {
 	return err
 }
 
-// serveEchoes answers the echoes of the peers until Close.
 func (m *Mesh) serveEchoes(l net.Listener) {
 	for {
 		c, err := l.Accept()

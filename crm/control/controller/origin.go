@@ -66,7 +66,6 @@ func (all *origins) completed(followed bool) {
 	}
 }
 
-// requestPlanFor records an origin, and requests a plan.
 func (c *Controller) requestPlanFor(o origin) {
 	c.origins.add(o)
 	c.requestPlan(o.text)

@@ -93,7 +93,6 @@ func (c *Controller) reportNotFenced(e FenceDone, next string) {
 		Text: fmt.Sprintf("Node %s could not be fenced: %s; %s", e.Target, e.Reason, next)})
 }
 
-// listOf returns a list with one name, or nil for "".
 func listOf(id string) []string {
 	if id == "" {
 		return nil

@@ -203,7 +203,6 @@ func (p *planner) instances(r *status.Resource, v verb, first bool) (out []insta
 	return out
 }
 
-// instanceOn returns the instance on a node, or NoRes.
 func (p *planner) instanceOn(n status.NodeID, of []instance) status.ResID {
 	for _, c := range of {
 		if c.at == n && n != status.NoNode {

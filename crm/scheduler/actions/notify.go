@@ -136,12 +136,10 @@ func (p *planner) notifyOfLoss(r *status.Resource, fencing stepID, members []sta
 	}
 }
 
-// willStop reports whether r will be stopped on n.
 func (p *planner) willStop(r status.ResID, n status.NodeID) bool {
 	return p.willRun(p.find(r, stop, n))
 }
 
-// willRun reports whether a step will be carried out.
 func (p *planner) willRun(x stepID) bool {
 	return x != noStep && (p.steps[x].needed || p.steps[x].underway) && !p.steps[x].impossible
 }

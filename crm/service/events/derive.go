@@ -46,7 +46,6 @@ func Of(a Applied) (out []api.HistoryEvent) {
 	return nil // the deferred function sets the result
 }
 
-// builder collects the events of one log entry.
 type builder struct {
 	at  time.Time // the time of the entry
 	cib *cib.CIB  // the CIB after the entry

@@ -75,7 +75,6 @@ func (c *Config) Define(o Object) (id string) {
 	return id
 }
 
-// Extend adds words to an object that is defined.
 func (c *Config) Extend(id string, words ...string) {
 	o := &c.objects[c.index[id]]
 	o.Words = slices.Concat(o.Words, words)
@@ -91,7 +90,6 @@ func (c *Config) Empty() bool {
 	return c.verbatim == "" && !slices.ContainsFunc(c.objects, func(o Object) bool { return !optionSets[o.Kind] })
 }
 
-// Objects returns a copy of the objects, in order.
 func (c *Config) Objects() []Object { return slices.Clone(c.objects) }
 
 // optionSets are the kinds of objects whose ID is followed by a colon.

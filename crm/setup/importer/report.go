@@ -10,7 +10,6 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Outcome is what became of a source line.
 type Outcome uint8
 
 // The outcomes are ordered by how much they matter to the user. A line that is marked several times keeps the highest.

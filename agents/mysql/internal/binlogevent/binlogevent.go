@@ -44,7 +44,6 @@ type eventState struct {
 	altered string // the time of the last ALTER EVENT, in Unix seconds; the same on replicas
 }
 
-// Event is one scheduled event of the server.
 type Event struct {
 	eventState
 	name, definer string // quoted for a statement
@@ -78,7 +77,6 @@ func listEvents(ctx context.Context, c *session.Session) (events []Event, err er
 	return events, err
 }
 
-// WithStatus lists the events that have a status.
 func WithStatus(ctx context.Context, c *session.Session, status Status) ([]Event, error) {
 	events, err := listEvents(ctx, c)
 	return slices.DeleteFunc(events, func(e Event) bool { return e.status != status }), err

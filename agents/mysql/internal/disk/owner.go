@@ -124,11 +124,9 @@ func (owner Owner) isUnclaimed(dir string) bool {
 	return true
 }
 
-// OwnerOf returns a file's user and group.
 func OwnerOf(info fs.FileInfo) Owner {
 	st := info.Sys().(*syscall.Stat_t)
 	return Owner{int(st.Uid), int(st.Gid)}
 }
 
-// Owner is the system user and group of the server's files.
 type Owner struct{ UID, GID int }

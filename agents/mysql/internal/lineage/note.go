@@ -68,7 +68,6 @@ func (m Member) String() string {
 // Is reports whether the note refers to the promotion with this term and nonce.
 func (n Note) Is(term uint64, nonce string) bool { return n.Term == term && n.Nonce == nonce }
 
-// Member finds a node in With.
 func (n Note) Member(node string) (Member, bool) {
 	i := slices.IndexFunc(n.With, func(m Member) bool { return m.Node == node })
 	if i < 0 {
@@ -91,7 +90,6 @@ func Relies(n Note, node string, notes map[string]Note) bool {
 	return is && StateOf(n, m, notes) == StateIn
 }
 
-// String returns the note as the CIB keeps it.
 func (n Note) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s term=%d nonce=%s", n.Role, n.Term, n.Nonce)
@@ -113,7 +111,6 @@ func (n Note) String() string {
 	return b.String()
 }
 
-// ParseNote reads what String wrote.
 func ParseNote(s string) (Note, error) {
 	n, err := parseNote(s)
 	if err != nil {

@@ -63,7 +63,6 @@ func (o *Operation) unfinishedStart() (st startup, is bool) {
 	return st, err == nil && json.Unmarshal(text, &st) == nil
 }
 
-// Starting reports whether a start has returned early, and is not finished yet.
 func (o *Operation) Starting() bool {
 	_, is := o.unfinishedStart()
 	return is

@@ -17,7 +17,6 @@ import (
 
 // This file samples the replication between monitors, so that a change triggers a monitor at once.
 
-// sample is the state of replication at one moment.
 type sample struct {
 	steadyState
 	session.Commits

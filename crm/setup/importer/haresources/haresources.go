@@ -17,7 +17,6 @@ import (
 	"systole/crm/setup/importer/ldirectord"
 )
 
-// Source is the input of [Import].
 type Source struct {
 	Resources importer.File
 	// Cluster is ha.cf. Its Text is empty if the user gave none.
@@ -28,7 +27,6 @@ type Source struct {
 	Names importer.Resolver
 }
 
-// Import translates haresources and ha.cf.
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, types: map[string]int{}}
 	t.directors = ldirectord.Reader{Report: t.report, Open: src.Open}

@@ -13,7 +13,6 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// Import translates a file of ipvsadm commands.
 func Import(f importer.File, names importer.Resolver) importer.Result {
 	t := &translator{report: &importer.Report{Names: names}}
 	f = t.report.AddFile(f, "#")
@@ -95,7 +94,6 @@ type translator struct {
 	sync     importer.Sync
 }
 
-// command is one parsed ipvsadm command line.
 type command struct {
 	verb string            // the long name of the command, such as "add-service"
 	args []string          // the arguments of --set, --start-daemon or --stop-daemon
@@ -151,7 +149,6 @@ func cutValue(word string) (option, value string, has bool) {
 
 func isNumber(s string) bool { _, err := strconv.Atoi(s); return err == nil }
 
-// line parses a command, and applies it to the services.
 func (t *translator) line(at importer.Place, words []string) {
 	c, err := parse(words)
 	if err == nil {
@@ -250,7 +247,6 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	return nil
 }
 
-// changeServer adds, edits or deletes a server.
 func (t *translator) changeServer(s *service, at importer.Place, c command) error {
 	addr, hasPort, err := t.report.AddrPort(at, c.opt["real-server"])
 	if err != nil {

@@ -39,7 +39,6 @@ type definition struct {
 	value string
 }
 
-// preprocessor turns one machine's files into lines.
 type preprocessor struct {
 	configID string   // this machine's ID, which @ID conditions are compared with; "" if unknown
 	ids      []string // the IDs of all machines whose files are being imported
@@ -207,7 +206,6 @@ func defines(text string) bool {
 	return ok && text[0] == '$' && isName(name)
 }
 
-// define reads $NAME=VALUE.
 func (p *preprocessor) define(at []importer.Place, text string) bool {
 	name, value, ok := strings.Cut(text[1:], "=")
 	if !ok || !isName(name) {

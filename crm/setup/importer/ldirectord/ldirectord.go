@@ -15,7 +15,6 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// Source is the input of [Import].
 type Source struct {
 	File importer.File
 	// Open gives the files that execute= names; nil gives none.

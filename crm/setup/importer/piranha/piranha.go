@@ -15,7 +15,6 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// Source is the input of [Import].
 type Source struct {
 	File importer.File
 	// Primary and Backup are the node names of the two machines, or "" if the user gave none. lvs.cf has only their addresses.
@@ -31,7 +30,6 @@ func Is(text string) bool {
 	return ownKey.MatchString(text) && ownBlock.MatchString(text)
 }
 
-// Import translates an lvs.cf.
 func Import(src Source) importer.Result {
 	t := &translator{src: src, report: &importer.Report{Names: src.Names}, held: map[netip.Addr]importer.Place{}}
 	var err error
