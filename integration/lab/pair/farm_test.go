@@ -16,7 +16,7 @@ import (
 	releases "systole/integration/namespaces/nscluster"
 )
 
-// This test follows docs/operating/farm.md.
+// This test follows docs/website.md.
 
 // secondRelease is 1.1.0.
 const secondRelease = "6f01983f"
@@ -122,7 +122,7 @@ type farm struct {
 }
 
 func (f farm) recipe(heading string) []labcluster.Typed {
-	page, err := os.ReadFile("../../../docs/operating/farm.md")
+	page, err := os.ReadFile("../../../docs/website.md")
 	f.must(err)
 	blocks, err := labcluster.Steps(strings.ReplaceAll(string(page), "192.0.2.11", f.a.Addr.String()), heading)
 	f.must(err)

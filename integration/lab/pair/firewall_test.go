@@ -27,7 +27,7 @@ func (m *machines) protect(rules func(*lab.Node) string) {
 	}))
 }
 
-// protectFarm enables ufw with the ports of the README and of "Network" in docs/operating/farm.md. The pair is its own
+// protectFarm enables ufw with the ports of the README and of "Grow into a farm" in docs/website.md. The pair is its own
 // director unless others are named.
 func (m *machines) protectFarm(php []*lab.Node, directors ...*lab.Node) {
 	pair, director := []*lab.Node{m.a, m.b}, m.directorLines(80, 443)

@@ -27,7 +27,7 @@ const (
 	noHandler    = "if pgrep -x drbd-fence-peer || pgrep -x drbd_async_h; then exit 1; fi"
 )
 
-// TestMirror breaks and repairs the mirror of a site without a fence device, as docs/operating/mirror.md describes it.
+// TestMirror breaks and repairs the mirror of a site without a fence device, as docs/service.md describes it.
 func TestMirror(t *testing.T) {
 	m := siteWithoutDevice(t)
 	for _, part := range []struct {
@@ -153,7 +153,7 @@ func (m *machines) mirrorInSync() {
 
 // mirrorRecipe returns the scripts below a heading of the manual's page.
 func (m *machines) mirrorRecipe(heading string, count int) []string {
-	page, err := os.ReadFile("../../../docs/operating/mirror.md")
+	page, err := os.ReadFile("../../../docs/service.md")
 	m.must(err)
 	steps, err := labcluster.Steps(string(page), heading)
 	m.must(err)

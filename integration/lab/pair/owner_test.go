@@ -130,7 +130,7 @@ func fenced(t *testing.T, web, prepare string) (*machines, []labcluster.Typed) {
 
 // recipe returns the commands of one block under a heading of the manual.
 func (m *machines) recipe(heading string, block int) []labcluster.Typed {
-	page, err := os.ReadFile("../../../docs/operating/site.md")
+	page, err := os.ReadFile("../../../docs/website.md")
 	m.must(err)
 	blocks, err := labcluster.Steps(string(page), heading)
 	m.must(err)
