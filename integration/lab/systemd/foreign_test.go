@@ -42,7 +42,7 @@ func noOption(*machine) string { return "" }
 // cook types one block of a recipe.
 func (s *site) cook(t *testing.T, heading string, block int) {
 	t.Helper()
-	blocks, err := labcluster.Recipes("../../../docs/recipes.md", heading)
+	blocks, err := labcluster.Recipes("../../../docs/virtual-ip.md", heading)
 	must(t, err)
 	typed := map[string]int{}
 	for _, c := range labcluster.Commands(strings.Join(blocks, "\n")) {

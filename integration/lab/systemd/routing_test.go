@@ -32,7 +32,7 @@ type routedPair struct {
 func newRoutedPair(t *testing.T, heading string) routedPair {
 	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_ROUTING_ROOT"))
 	s := newSite(t, "a", "b")
-	blocks, err := labcluster.Recipes("../../../docs/recipes.md", heading)
+	blocks, err := labcluster.Recipes("../../../docs/virtual-ip.md", heading)
 	must(t, err)
 	p := routedPair{s, s.machines[0], s.machines[1], blocks}
 	s.everywhere(t, "apt install /root/build/systole_*.deb\n"+slowMachines)

@@ -199,11 +199,11 @@ func (s *site) follow(t *testing.T) {
 	}
 	a := s.machines[0]
 
-	_, install, _ := strings.Cut(blocks("1. Install")[0], "\n") // after "make package"
+	_, install, _ := strings.Cut(blocks("Install")[0], "\n") // after "make package"
 	s.everywhere(t, "cd /root\n"+install)
 	s.everywhere(t, slowMachines)
 
-	form := blocks("2. Form the cluster")
+	form := blocks("Form the cluster")
 	output := run(t, a, form[0])
 	for _, m := range s.machines[1:] {
 		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", labcluster.Token(output), form[1]))
@@ -211,7 +211,7 @@ func (s *site) follow(t *testing.T) {
 	}
 	until(t, a, fmt.Sprintf("[ $(%s | grep -c 'online$') = 3 ]", strings.TrimSpace(form[2])))
 
-	fence := blocks("3. Decide what happens after a crash")[1:] // the first block does without fencing
+	fence := blocks("Fencing without a template")[1:] // the first block does without fencing
 	for _, m := range s.machines {
 		run(t, a, fmt.Sprintf("exec <<< %s\n%s", bmcPassword, strings.ReplaceAll(fence[0], "fence-a", "fence-"+m.name)))
 	}
@@ -219,7 +219,7 @@ func (s *site) follow(t *testing.T) {
 	run(t, a, blocks("Add a third machine")[0])
 
 	s.everywhere(t, "systemctl disable --now nginx")
-	if output := run(t, a, blocks("4. Configure a service")[0]); strings.Contains(output, "WARNING") {
+	if output := run(t, a, blocks("A service without a template")[0]); strings.Contains(output, "WARNING") {
 		t.Errorf("the page's configuration gets a warning:\n%s", output)
 	}
 	s.watch(t)

@@ -85,7 +85,7 @@ func TestPlaybook(t *testing.T) {
 	}
 }
 
-// TestUnattended follows docs/unattended.md on both machines at once. Then the founder is reinstalled, with the usual mistakes.
+// TestUnattended follows "Unattended setup" in docs/start.md on both machines at once. Then the founder is reinstalled, with the usual mistakes.
 func TestUnattended(t *testing.T) {
 	s := newSite(t, "a", "b")
 	a, b := s.machines[0], s.machines[1]
