@@ -30,7 +30,7 @@ func TestStandalone(t *testing.T) {
 
 // withoutCluster gives the services to a, and back to the cluster. The script visit must succeed on b while they run.
 func (s *site) withoutCluster(t *testing.T, dir, visit string) {
-	blocks, err := labcluster.Recipes("../../../docs/operating/troubleshooting.md", "Run a service without the cluster")
+	blocks, err := labcluster.Recipes("../../../docs/recovery.md", "Run a service without the cluster")
 	must(t, err)
 	maintenance, leave, comeBack := blocks[0], blocks[1], blocks[2]
 	a, b := s.machines[0], s.machines[1]

@@ -135,7 +135,7 @@ func setup(kind, settings, password string) string {
 	return "echo '" + password + "' | crm cluster fencing setup " + kind + " --yes --password-file - ip=" + host + " " + settings
 }
 
-// TestKinds sets each kind up, and then tests it as docs/operating/fencing.md says.
+// TestKinds sets each kind up, and then tests it as docs/fencing.md says.
 func TestKinds(t *testing.T) {
 	for kind, device := range map[string]func(*pair) string{
 		"ipmi": (*pair).ipmi, "redfish": (*pair).redfish, "proxmox": (*pair).proxmox, "vmware": (*pair).vmware, "libvirt": (*pair).libvirt,
