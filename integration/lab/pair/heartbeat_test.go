@@ -10,7 +10,7 @@ import (
 	"systole/integration/lab/labcluster"
 )
 
-// These tests migrate a LAMP pair without STONITH by docs/migrating/heartbeat.md, and cut the active machine's power.
+// These tests migrate a LAMP pair without STONITH by docs/migrating.md, and cut the active machine's power.
 
 const (
 	deadtime    = 10 * time.Second // as in ha.cf
@@ -19,7 +19,7 @@ const (
 
 func TestHeartbeatHaresources(t *testing.T) {
 	m := heartbeatPair(t, "/usr/sbin/drbd-fence-peer", "/usr/sbin/drbd-unfence-peer")
-	m.typeBlocks(m.heartbeatSteps("Import")[0])
+	m.typeBlocks(m.heartbeatSteps()[0])
 	m.changeOverAndCrash()
 }
 
@@ -28,7 +28,7 @@ func TestHeartbeatCIB(t *testing.T) {
 	cib, err := m.Lab.Put("testdata/heartbeat/cib.xml")
 	m.must(err)
 	m.run(m.a, "echo crm yes >> /etc/ha.d/ha.cf; install -D "+cib+" /var/lib/heartbeat/crm/cib.xml")
-	m.typeBlocks(m.heartbeatSteps("Import")[1])
+	m.typeBlocks(m.heartbeatSteps()[1])
 	m.changeOverAndCrash()
 }
 
@@ -52,10 +52,11 @@ func heartbeatPair(t *testing.T, fence, unfence string) *machines {
 // blog prints the articles.
 var blog = "curl -fsS -m 20 http://" + address.String() + "/blog.php"
 
-func (m *machines) heartbeatSteps(heading string) []string {
-	page, err := os.ReadFile("../../../docs/migrating/heartbeat.md")
+// heartbeatSteps returns the blocks of commands in the manual: the two imports, and then those that change over.
+func (m *machines) heartbeatSteps() []string {
+	page, err := os.ReadFile("../../../docs/migrating.md")
 	m.must(err)
-	blocks, err := labcluster.Steps(string(page), heading)
+	blocks, err := labcluster.Steps(string(page), "From Heartbeat")
 	m.must(err)
 	return blocks
 }
@@ -75,7 +76,7 @@ func (m *machines) changeOverAndCrash() {
 			m.Log(output)
 		}
 	}()
-	m.typeBlocks(m.heartbeatSteps("Change over")...)
+	m.typeBlocks(m.heartbeatSteps()[2:]...)
 	m.until(m.a, "mountpoint /srv/site; "+blog+" | grep -x old")
 	m.run(m.a, "crm_resource --wait; crm status; sync")
 	m.must(m.redundant(m.Context()))

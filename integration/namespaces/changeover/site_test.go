@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	page = "../../../docs/migrating/keepalived.md"
+	page = "../../../docs/migrating.md"
 	vip  = "10.77.0.100"
 	// password is longer than the 8 bytes that count.
 	password = "s3cr3t-and-more"

@@ -38,7 +38,7 @@ func (s step) String() string {
 var names = [2]string{"a", "b"}
 
 // meets says whether the machine that broken[i] has shut down would boot within reach of a peer that went on alone. Otherwise
-// it stops everything when they meet, unlike keepalived (rule P8 of crm/control/pair, and docs/migrating/keepalived.md).
+// it stops everything when they meet, unlike keepalived (rule P8 of crm/control/pair, and docs/migrating.md).
 func (s site) meets(broken []step, i int) bool {
 	return !slices.ContainsFunc(broken[i+1:], func(b step) bool { return b.part == power }) &&
 		!slices.ContainsFunc(broken, func(b step) bool { return s.oneCable && b.part == "eth1" })
