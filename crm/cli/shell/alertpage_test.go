@@ -11,17 +11,19 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// The commands of docs/operating/alerts.md work, in their order.
+// The commands of "Alerts" in docs/monitoring.md work, in their order.
 func TestCommandsOfAlerts(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operating/alerts.md")
+	page, err := os.ReadFile("../../../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, section, _ := strings.Cut(string(page), "\n## Alerts\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	a := newAlerting(t)
 	crm := a.serve(t)
 	ran := 0
 	var installed string
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(section) {
 		command, ok := strings.CutPrefix(strings.TrimSpace(line), "crm ")
 		if target, copies := strings.CutPrefix(line, "    install -m 755 "); copies { // what it installs is there, in a place of this test
 			words := strings.Fields(target)

@@ -21,15 +21,16 @@ func TestDistributionUpgrade(t *testing.T) {
 	run(t, a, `mariadb wordpress -e "UPDATE wp_posts SET post_title = 'From Debian 12'"; crm site schedule /var/backups/site --keep 1`)
 	const served = "curl -fsS http://10.77.0.10/ | grep -c 'From Debian 12'"
 
-	s.typeUpgrade(t, "1. Back up", 0, nil)
-	s.typeUpgrade(t, "2. Upgrade the standby", 0, nil)
+	const backUp, upgrade, rejoin, move, finish = 0, 1, 2, 3, 4 // the blocks of commands in the manual
+	s.typeUpgrade(t, backUp, nil)
+	s.typeUpgrade(t, upgrade, nil)
 	run(t, a, "test -e /run/systole-wordpress/wordpress.php; "+served)
-	s.typeUpgrade(t, "3. Move the site", 0, nil)
+	s.typeUpgrade(t, rejoin, nil)
 	healthSays(t, a, "one-way", "b has PHP 8.4", "b has WordPress 6.8", "Finish the upgrade before you copy")
-	s.typeUpgrade(t, "3. Move the site", 1, nil)
+	s.typeUpgrade(t, move, nil)
 	run(t, b, served)
-	s.typeUpgrade(t, "2. Upgrade the standby", 0, a)
-	s.typeUpgrade(t, "4. Upgrade the other machine", 0, nil)
+	s.typeUpgrade(t, upgrade, a)
+	s.typeUpgrade(t, finish, nil)
 	healthSays(t, a, "OK: ")
 
 	s.everywhere(t, "systemctl is-active systole-site-backup.timer; systemctl stop systole-site-backup.timer")
@@ -57,10 +58,10 @@ func healthSays(t *testing.T, m *machine, words ...string) {
 }
 
 // typeUpgrade types one block of the page, on the machines that it names unless one is given.
-func (s *site) typeUpgrade(t *testing.T, heading string, block int, on *machine) {
-	page, err := os.ReadFile("../../../docs/operating/distribution.md")
+func (s *site) typeUpgrade(t *testing.T, block int, on *machine) {
+	page, err := os.ReadFile("../../../docs/maintenance.md")
 	must(t, err)
-	blocks, err := labcluster.Steps(string(page), heading)
+	blocks, err := labcluster.Steps(string(page), "Upgrade a web site from Debian 12 to 13")
 	must(t, err)
 	for _, c := range labcluster.Commands(blocks[block]) {
 		m := on
