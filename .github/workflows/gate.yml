@@ -1,4 +1,4 @@
-# The gate, which every change must pass. docs/developing.md describes it.
+# The gate, which every change must pass. CONTRIBUTING.md describes it.
 name: gate
 
 on:

@@ -11,14 +11,14 @@ import (
 	"systole/resources"
 )
 
-// pageBlocks returns the fenced blocks of docs/writing-agents.md: the agent, the commands that test it, and their output. It
-// also returns a program for the agent to run, which ends by itself if a test fails to stop it.
+// pageBlocks returns the fenced blocks of docs/reference/writing-agents.md: the agent, the commands that test it, and their
+// output. It also returns a program for the agent to run, which ends by itself if a test fails to stop it.
 func pageBlocks(t *testing.T) (agent, commands, output, program string) {
 	t.Helper()
 	if _, err := exec.LookPath("flock"); err != nil {
 		t.Skip("needs flock (package util-linux)")
 	}
-	page, err := os.ReadFile("../../docs/writing-agents.md")
+	page, err := os.ReadFile("../../docs/reference/writing-agents.md")
 	if err != nil {
 		t.Fatal(err)
 	}

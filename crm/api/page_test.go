@@ -14,14 +14,14 @@ import (
 
 func apiPage(t *testing.T) []byte {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return page
 }
 
-// The request that docs/api.md shows must turn on maintenance mode.
+// The request that docs/reference/api.md shows must turn on maintenance mode.
 func TestRequestOfThePage(t *testing.T) {
 	m := regexp.MustCompile(PathCIB + ` --data '([^']*)'`).FindSubmatch(apiPage(t))
 	if m == nil {
@@ -40,7 +40,7 @@ func TestRequestOfThePage(t *testing.T) {
 	}
 }
 
-// docs/api.md must give the HTTP status of every code.
+// docs/reference/api.md must give the HTTP status of every code.
 func TestStatusesOfThePage(t *testing.T) {
 	listed := map[int]string{}
 	for _, row := range regexp.MustCompile(`(?m)^\| (\d{3}) \|(.*)`).FindAllStringSubmatch(string(apiPage(t)), -1) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// docs/api.md must list exactly the routes that the daemon serves on its local socket.
+// docs/reference/api.md must list exactly the routes that the daemon serves on its local socket.
 func TestAPIPageHasAllRoutes(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "api.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "reference", "api.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,12 +27,12 @@ func TestAPIPageHasAllRoutes(t *testing.T) {
 	}
 	for route, at := range served {
 		if !listed[route] {
-			t.Errorf("%s: docs/api.md does not list %s", at, route)
+			t.Errorf("%s: docs/reference/api.md does not list %s", at, route)
 		}
 	}
 	for route := range listed {
 		if served[route] == "" {
-			t.Errorf("docs/api.md lists %s, which the daemon does not serve", route)
+			t.Errorf("docs/reference/api.md lists %s, which the daemon does not serve", route)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestLibraryIsFetchedFromGit(t *testing.T) {
 	if os.Getenv("SYSTOLE_RELEASED") == "" {
 		t.Skip("it fills a module cache of its own: make library runs it")
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs/developing.md"))
+	page, err := os.ReadFile(filepath.Join(root, "CONTRIBUTING.md"))
 	recipe := fetchRecipe.FindStringSubmatch(string(page))
 	if recipe == nil {
 		t.Fatalf("the manual does not say how to fetch the library (%v)", err)

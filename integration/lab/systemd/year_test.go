@@ -14,7 +14,7 @@ import (
 	"systole/integration/namespaces/webload"
 )
 
-// This file runs "make bench-year" and prints its tables. docs/performance.md describes the method.
+// This file runs "make bench-year" and prints its tables. docs/performance.md has a selection of the figures.
 
 const (
 	// unattended is how long a pair has to serve again after an event, before an administrator steps in.
