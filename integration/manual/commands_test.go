@@ -71,7 +71,10 @@ func parts(line string) []string {
 // written returns the pages for administrators that are not generated.
 func written(t *testing.T) []string {
 	return slices.DeleteFunc(pages(t), func(p string) bool {
-		return strings.HasPrefix(p, "docs/reference/") || p != "README.md" && !strings.HasPrefix(p, "docs/") && !strings.HasPrefix(p, "conf/examples/")
+		if strings.HasPrefix(p, "docs/reference/") {
+			return !handWritten(p)
+		}
+		return p != "README.md" && !strings.HasPrefix(p, "docs/") && !strings.HasPrefix(p, "conf/examples/")
 	})
 }
 

@@ -59,7 +59,7 @@ func TestGeneratedFilesAreNew(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, path := range slices.DeleteFunc(there, func(p string) bool { _, made := all[p]; return made }) {
+		for _, path := range slices.DeleteFunc(there, func(p string) bool { _, made := all[p]; return made || handWritten(p) }) {
 			t.Errorf("%s is not generated any more: run make gen", path)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 func main() {
@@ -35,7 +36,7 @@ func write(bin string) error {
 			return err
 		}
 		for _, path := range old {
-			if _, still := all[path]; !still {
+			if _, still := all[path]; !still && !handWritten(path) {
 				if err := os.Remove(path); err != nil {
 					return err
 				}
@@ -53,8 +54,14 @@ func write(bin string) error {
 	return nil
 }
 
-// generated has the places in which all files are generated.
+// generated has the places in which all files are generated, except for the handWritten ones.
 var generated = []string{"docs/reference/*.md", "docs/reference/agents/*.md", "conf/generated/*"}
+
+// handWritten reports whether path is a page of docs/reference that is not generated.
+func handWritten(path string) bool {
+	name, ok := strings.CutPrefix(path, "docs/reference/")
+	return ok && (name == "api.md" || name == "writing-agents.md" || strings.HasSuffix(name, "-details.md"))
+}
 
 // files returns the content of all generated files by their paths in the source tree.
 func files(bin string) (map[string]string, error) {
