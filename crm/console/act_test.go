@@ -12,7 +12,7 @@ import (
 	"systole/crm/simulate"
 )
 
-// operator gives alice the role that docs/operating/security.md shows.
+// operator gives alice the role that docs/security.md shows.
 var operator = []string{
 	`</cluster_property_set>`, `<nvpair id="opt-acl" name="enable-acl" value="true"/></cluster_property_set>`,
 	`</constraints>`, `</constraints><acls><acl_role id="operator"><acl_permission id="o1" kind="read" xpath="/cib"/><acl_permission id="o2" kind="write" xpath="/cib/status"/>` +

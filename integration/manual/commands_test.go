@@ -209,8 +209,9 @@ func TestCommandsRun(t *testing.T) {
 	nodes := read(t, filepath.Join(began.dir, "cib.xml"))
 	ran := 0
 	for _, page := range written(t) {
-		if page == configuring { // TestConfiguring runs it
-			continue
+		text := read(t, page)
+		if page == configuring { // TestConfiguring runs the indented blocks, which leaves the fenced ones
+			text = example.ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
 		}
 		r := reader{t, t.TempDir(), "."}
 		if strings.HasPrefix(page, "conf/") && page != "conf/examples/README.md" { // an example needs the files in its directory
@@ -221,7 +222,7 @@ func TestCommandsRun(t *testing.T) {
 		if err := os.CopyFS(filepath.Join(r.dir, "conf"), os.DirFS("conf")); err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range calls(read(t, page)) {
+		for _, c := range calls(text) {
 			if !offline.MatchString(c.text) || live.MatchString(strings.SplitN(c.text, "\n", 2)[0]) {
 				continue
 			}

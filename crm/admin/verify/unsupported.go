@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// This file warns of features of Pacemaker and Corosync that Systole does not support. docs/limits.md has the same list.
+// This file warns of features of Pacemaker and Corosync that Systole does not support. docs/safety.md has the same list.
 
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
