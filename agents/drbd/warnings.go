@@ -20,7 +20,7 @@ import (
 // CIB, so no warning contains a number that varies, or a transient connection state.
 
 // manual is the page with the repairs.
-const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
+const manual = "/usr/share/doc/systole/docs/service.md"
 
 // reviewTimeout bounds the check of the settings, which must never make a monitor time out.
 const reviewTimeout = 10 * time.Second

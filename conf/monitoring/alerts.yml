@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Load them with rule_files; see docs/operating/monitoring.md.
+# Alert rules for Prometheus. Load them with rule_files; see docs/monitoring.md.
 # "critical" needs attention now, and "warning" needs attention today.
 #
 # Every node reports on the whole cluster, so the rules combine the reports of all nodes. The name of the

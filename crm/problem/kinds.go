@@ -58,30 +58,30 @@ var table = []Traits{
 	{Unfenced, Critical, "may be down", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, RiskUnfenced,
 		"A node has yet to be fenced, so its resources cannot fail over."},
 	{NodeOffline, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
-		"A node is offline. A clean shutdown counts as [deliberate](../operating/troubleshooting.md#when-you-are-notified) for ten minutes."},
+		"A node is offline. A clean shutdown counts as [deliberate](../recovery.md#when-you-are-notified) for ten minutes."},
 	{Machine, Warning, "", OfNodes, BarsDrill, AllowsMove, RiskMachine,
 		"A node's disk or /run is full, its disk is hung, or the node is not working properly, is too slow, has lost its address, has a wrong clock, or keeps being fenced."},
 	{Link, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
-		"A [link](../operating/network.md) has failed."},
+		"A [link](../security.md) has failed."},
 	{Blocked, Critical, "blocked", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A stop has failed without fencing, or `on-fail=block` or `multiple-active=block` applies."},
 	{Down, Critical, "down", OfResources, BarsDrill | FailsDrill, AllowsMove, RiskRetried,
 		"A resource runs nowhere, fails after every recovery, or is a web site that " +
-			"[serves nobody](../operating/site.md#what-health-reports). " +
+			"[serves nobody](../website.md#what-health-reports). " +
 			"In the first minute of a planned move, this is a warning."},
 	{Unclaimed, Critical, "not claimed", OfResources, BarsDrill | FailsDrill, AllowsMove, NoRisk,
-		"The [command](../operating/providers.md) that tells a provider where a virtual IP is has failed."},
+		"The [command](../virtual-ip.md#a-providers-floating-ip) that tells a provider where a virtual IP is has failed."},
 	{NoPrimary, Critical, "no primary", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A promotable clone has no promoted instance, for example because another one " +
 			"[may still be promoted](../configuring.md#promotable-clones). " +
 			"In the first minute of a planned move, this is a warning. " +
-			"Or an address [follows a primary](../templates.md#follow-a-primary), and its check passes on no node."},
+			"Or an address [follows a primary](../virtual-ip.md#follow-a-primary), and its check passes on no node."},
 	{Primaries, Warning, "several primaries", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"An address [follows a primary](../templates.md#follow-a-primary), but its check passes on several nodes."},
+		"An address [follows a primary](../virtual-ip.md#follow-a-primary), but its check passes on several nodes."},
 	{Unanswered, Critical, "no answer", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client), refuses clients on its own node, or answers UDP from the wrong address."},
+		"A virtual IP [has stopped answering](../monitoring.md#asking-as-a-client), refuses clients on its own node, or answers UDP from the wrong address."},
 	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,
-		"Nobody has [reached a port](../operating/standby.md#asking-as-a-client) of a virtual IP, or it does not answer as before."},
+		"Nobody has [reached a port](../monitoring.md#asking-as-a-client) of a virtual IP, or it does not answer as before."},
 	{Duplicate, Warning, "address in use", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"Another machine also answers for a virtual IP."},
 	{Certificate, Critical, "certificate", OfResources, AllowsDrill, AllowsMove, NoRisk,
@@ -92,7 +92,7 @@ var table = []Traits{
 		"A resource is banned from a node by a failure, or keeps failing there. " +
 			"A cleanup or `failure-timeout` ends this."},
 	{Busy, Critical, "busy", OfResources, BarsDrill | DelaysReturn, AllowsMove, NoRisk,
-		"A server does not answer its check, but [is not hung](../operating/busy.md). " +
+		"A server does not answer its check, but [is not hung](../monitoring.md#busy-and-hung-servers). " +
 			"This is a warning until it has served nobody for 30 s."},
 	{Degraded, Warning, "degraded", OfResources, BarsDrill | FailsDrill | DelaysReturn, AllowsMove, RiskDegraded,
 		"An agent reports a fault in a running service, such as a lagging replica, " +
@@ -100,23 +100,23 @@ var table = []Traits{
 	{Stray, Warning, "", OfResources, BarsDrill, DiscouragesMove, NoRisk,
 		"A unit runs on a node where the cluster has not started it."},
 	{SeparateData, Warning, "data not shared", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A virtual IP moves between [databases that each have their own data](../templates.md#vip)."},
+		"A virtual IP moves between [databases that each have their own data](../virtual-ip.md#vip)."},
 	{NoFailover, Warning, "no failover", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A service [would not fail over](../operating/standby.md#would-it-fail-over), " +
+		"A service [would not fail over](../monitoring.md#would-it-fail-over), " +
 			"or a node with `needs-fencing=false` runs something that needs fencing."},
 	{Versions, Warning, "versions differ", OfResources, BarsDrill, DiscouragesMove, RiskStandby,
 		"The nodes have different releases of a server."},
 	{NotReady, Warning, "standby not ready", OfResources, BarsDrill, DiscouragesMove, RiskStandbyOrDevice,
-		"A [standby check](../operating/standby.md) fails."},
+		"A [standby check](../monitoring.md#would-it-fail-over) fails."},
 	{StandbyPorts, Warning, "standby not ready", OfResources, AllowsDrill, AllowsMove, RiskStandby,
-		"A standby's firewall or server [may turn clients away](../operating/standby.md#asking-as-a-client) after a failover."},
+		"A standby's firewall or server [may turn clients away](../monitoring.md#asking-as-a-client) after a failover."},
 	{Unchecked, Warning, "not checked", OfResources, BarsDrill, AllowsMove, RiskUnchecked,
-		"A [standby check](../operating/standby.md#what-is-checked) hangs, or has had no result for ten minutes."},
+		"A [standby check](../monitoring.md#what-is-checked) hangs, or has had no result for ten minutes."},
 	{LeftBehind, Warning, "data left behind", OfResources, BarsDrill, DiscouragesMove, RiskLeftBehind,
 		"A service has [data that would not move](../service.md#data-that-would-stay-behind) with it."},
 	{Held, Warning, "cannot unmount", OfResources, BarsDrill, AllowsMove, RiskHeld,
 		"A container or another mount would keep a file system from being unmounted, " +
-			"so a [move](../operating/moves.md) would fail."},
+			"so a [move](../maintenance.md#moving-a-service) would fail."},
 	{Files, Warning, "", OfResources, BarsDrill, DiscouragesMove, RiskFiles,
 		"A resource's files differ between the nodes."},
 	{Drill, Warning, "drill failed", OfResources, AllowsDrill, AllowsMove, RiskDrill,
@@ -128,11 +128,11 @@ var table = []Traits{
 	{Advisory, Warning, "needs attention", OfResources, AllowsDrill, AllowsMove, NoRisk,
 		"An agent reports something that does not affect a failover, such as a file system that is 90% full."},
 	{Backup, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
-		"The site's [scheduled backup](../operating/site.md#back-up-every-day) has failed or is overdue."},
+		"The site's [scheduled backup](../website.md#back-up-every-day) has failed or is overdue."},
 	{Outdated, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
-		"A template's web site needs an [update](../operating/site.md#update-a-site-from-an-earlier-release)."},
+		"A template's web site needs an [update](../website.md#update-a-site-from-an-earlier-release)."},
 	{Votes, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,
-		"Machines without data still [have votes](../operating/farm.md#votes), " +
+		"Machines without data still [have votes](../website.md#votes), " +
 			"in a farm or in spite of `voting-nodes=data`."},
 	{Moved, Warning, "moved", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A `move` or `ban` without a time limit is in effect."},

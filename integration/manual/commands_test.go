@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -191,11 +192,18 @@ func flags(help string, words []string) error {
 var offline = regexp.MustCompile(`^(CIB_file=\S+ )?(crm (-F )?(-f|configure|verify|status|explain|analyze|ra|import (keepalived|haresources)|node (standby|online)|resource (stop|start|move|clear)|template (list|show))( |$)|cibadmin|crm_verify|crm_error|crm_simulate )`)
 
 // live matches commands that offline matches too, but that cannot be run: they need the history of a running cluster, a
-// value that the reader fills in, or files of the daemon.
-var live = regexp.MustCompile(`configure (history|diff|rollback)|\b[A-Z]{3,}$|/var/lib`)
+// value that the reader fills in, files of the daemon, or a running database.
+var live = regexp.MustCompile(`configure (history|diff|rollback)|\b[A-Z]{3,}$|/var/lib|clear dbs`)
 
 // waitTimeout is how long one command may take on a busy machine.
 const waitTimeout = time.Minute
+
+// assumed has, by page, the command that makes what its reader has before the page's first command.
+var assumed = map[string]string{
+	"docs/concepts.md":    "crm configure primitive web ocf:systole:Dummy",
+	"docs/maintenance.md": "crm configure primitive web ocf:systole:Dummy",
+	"docs/migrating.md":   "cibadmin --query > old.xml",
+}
 
 // The commands of a page must work in their order, on a cluster with the machines that the page mentions.
 func TestCommandsRun(t *testing.T) {
@@ -221,6 +229,9 @@ func TestCommandsRun(t *testing.T) {
 		r.files(map[string]string{"haresources": "a 192.0.2.10/24\n", "ha.cf": "node a b\ndeadtime 10\n"})
 		if err := os.CopyFS(filepath.Join(r.dir, "conf"), os.DirFS("conf")); err != nil {
 			t.Fatal(err)
+		}
+		if out, err := r.types(cmp.Or(assumed[page], "true")); err != nil {
+			t.Fatalf("%s: %v: %s", page, err, out)
 		}
 		for _, c := range calls(text) {
 			if !offline.MatchString(c.text) || live.MatchString(strings.SplitN(c.text, "\n", 2)[0]) {

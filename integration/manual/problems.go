@@ -11,9 +11,9 @@ import (
 
 const problemsPreface = `# Kinds of problem
 
-These are the kinds of [problem](../operating/troubleshooting.md) that ` + "`crm health`" + ` reports. Among problems of the same severity, it lists them in this order.
-The last three columns say what a problem does to a [drill](../operating/standby.md#the-drill), whether Systole advises against moving the resource to the node that reports it, and which
-[failovers](../operating/standby.md#would-it-fail-over) are shown as at risk.
+These are the kinds of [problem](../recovery.md) that ` + "`crm health`" + ` reports. Among problems of the same severity, it lists them in this order.
+The last three columns say what a problem does to a [drill](../monitoring.md#the-drill), whether Systole advises against moving the resource to the node that reports it, and which
+[failovers](../monitoring.md#would-it-fail-over) are shown as at risk.
 
 `
 

@@ -160,7 +160,7 @@ func directorPage() string {
 }
 
 func checksPage() string {
-	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers, and so do [units](../operating/systemd.md#check-that-the-server-answers) and the `check=` of [templates](../templates.md). Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference() +
+	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers, and so do [units](../configuring.md#check-that-the-server-answers) and the `check=` of [templates](../start.md#choose-a-template). Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference() +
 		strings.ReplaceAll(checkEffects, "~", "`")
 }
 
@@ -189,8 +189,8 @@ func exitPage() string {
 	for c := range exit.Codes() {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
-	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below, except for `crm health`, which uses [the statuses of a Nagios plugin](../operating/troubleshooting.md#for-nagios-and-scripts). To look up a status, run a command such as `crm_error --exit 105`.\n\n" +
-		"`crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` exits with status 113 if [a change did not have the intended effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
+	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below, except for `crm health`, which uses [the statuses of a Nagios plugin](../recovery.md#when-you-are-notified). To look up a status, run a command such as `crm_error --exit 105`.\n\n" +
+		"`crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` exits with status 113 if [a change did not have the intended effect](../migrating.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
 func metricsPage() string {

@@ -10,13 +10,13 @@ import (
 )
 
 const serversIntro = "# Known servers\n\n" +
-	"Any systemd unit can be a resource. For the servers below, the [standby check](../operating/standby.md)\n" +
+	"Any systemd unit can be a resource. For the servers below, the [standby check](../monitoring.md#would-it-fail-over)\n" +
 	"also compares and tests the configuration. They are recognised with a version or an instance in the name too,\n" +
 	"as in `php8.2-fpm` and `postgresql@15-main`.\n\n"
 
 const serversRisks = "\nWhether a server may fail over without fencing depends on the harm of a split brain:\n\n" +
 	"| if it runs twice | without fencing |\n|---|---|\n" +
-	"| harmless | It moves [at once](../operating/ride-out.md), unless it is tied to data. |\n" +
+	"| harmless | It moves [at once](../concepts.md#pauses-and-short-outages), unless it is tied to data. |\n" +
 	"| wrong answers | `two-node-takeover=addresses` moves it. A larger cluster waits for its stop timeout. |\n" +
 	"| corruption | The configuration needs `accept-unfenced-data`. |\n" +
 	"| unknown | Like any other unit, it may hold shared data, unless you set `shared-data=false`. |\n"

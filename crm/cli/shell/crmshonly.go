@@ -106,7 +106,7 @@ func dashed(name string) string {
 func CrmshPage() string {
 	var b strings.Builder
 	b.WriteString("# Unsupported crmsh commands and options\n\nIf you use one of these crmsh commands or options, `crm` prints the advice shown and exits with status 64. " +
-		"See also the [differences in the supported commands](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| context | command or option | advice |\n|---|---|---|\n")
+		"See also the [differences in the supported commands](../migrating.md#where-crm-differs-from-crmsh).\n\n| context | command or option | advice |\n|---|---|---|\n")
 	for _, s := range crmshOnly {
 		b.WriteString("| `" + strings.TrimSpace("crm "+s.after) + "` | `" + strings.ReplaceAll(s.words, " ", "`, `") + "` | " + cell(s.advice) + " |\n")
 	}
