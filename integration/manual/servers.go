@@ -16,7 +16,7 @@ const serversIntro = "# Known servers\n\n" +
 
 const serversRisks = "\nWhether a server may fail over without fencing depends on the harm of a split brain:\n\n" +
 	"| if it runs twice | without fencing |\n|---|---|\n" +
-	"| harmless | It moves [at once](../concepts.md#pauses-and-short-outages), unless it is tied to data. |\n" +
+	"| harmless | It moves [at once](../concepts.md#what-moves-at-once), unless it is tied to data. |\n" +
 	"| wrong answers | `two-node-takeover=addresses` moves it. A larger cluster waits for its stop timeout. |\n" +
 	"| corruption | The configuration needs `accept-unfenced-data`. |\n" +
 	"| unknown | Like any other unit, it may hold shared data, unless you set `shared-data=false`. |\n"
