@@ -24,7 +24,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
@@ -101,13 +101,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 func (s server) stop(ctx context.Context) error {
 	d := s.daemon()
 	pid := d.PID(ctx)
-	if master, err := procfs.Open(pid); err == nil { // otherwise Stop finds out why
+	if master, err := proc.Open(pid); err == nil { // otherwise Stop finds out why
 		polling, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go func() {
 			defer master.Close()
 			for retry.Sleep(polling, workerPoll) {
-				if left := procfs.Living(procfs.Family(pid)); len(left) == 1 && left[0].PID == pid {
+				if left := proc.Living(proc.Family(pid)); len(left) == 1 && left[0].PID == pid {
 					_ = master.Signal(unix.SIGTERM) // repeat it: the master ignores a TERM until it begins to wait for workers
 				}
 			}
@@ -121,16 +121,16 @@ const workerPoll = 20 * time.Millisecond
 
 // daemon describes how to recognise the server's processes. Workers have the same command line as their master.
 func (s server) daemon() daemon.Daemon {
-	kind := func(p procfs.Process) bool {
+	kind := func(p proc.Process) bool {
 		return daemon.IsNamed(p, s.program) || slices.ContainsFunc(layouts, func(l layout) bool { return strings.HasPrefix(p.Command, l.program+" ") })
 	}
 	return daemon.Daemon{
 		Name: "apache", PIDFile: s.pidfile, Log: s.path(s.log), Kind: kind,
-		Master: func(p procfs.Process) bool {
-			parent, _ := procfs.Find(p.Parent)
+		Master: func(p proc.Process) bool {
+			parent, _ := proc.Find(p.Parent)
 			return p.Session == p.PID || !kind(parent)
 		},
-		Match: func(p procfs.Process) daemon.Match { return s.match(p.Command) },
+		Match: func(p proc.Process) daemon.Match { return s.match(p.Command) },
 	}
 }
 
@@ -212,7 +212,7 @@ func (s server) variable(name string) string {
 }
 
 // url returns the base URL for checks, or "" if the server listens only at addresses that this node lacks.
-func (s server) url(master procfs.Process) string {
+func (s server) url(master proc.Process) string {
 	held := daemon.ListenAddresses(master.PID)
 	if len(held) == 0 { // the master's sockets cannot be read, so rely on the configuration
 		return s.base(s.port, s.ipv6)
@@ -225,7 +225,7 @@ func (s server) url(master procfs.Process) string {
 }
 
 // checkReady returns nil once the server answers. A start and a reload wait for that.
-func (s server) checkReady(ctx context.Context, master procfs.Process) error {
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	base := s.url(master)
 	if base == "" {
 		return nil
@@ -260,7 +260,7 @@ func (s server) monitor(ctx context.Context, hangCheck hangcheck.Server) error {
 }
 
 // probeWorker checks that a worker reacts to a connection. Unlike a request, it adds no line to the access log.
-func probeWorker(ctx context.Context, master procfs.Process, addr string) error {
+func probeWorker(ctx context.Context, master proc.Process, addr string) error {
 	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
 		return err
 	}
@@ -270,7 +270,7 @@ func probeWorker(ctx context.Context, master procfs.Process, addr string) error 
 	return nil
 }
 
-func (s server) checkStatus(ctx context.Context, master procfs.Process, base string) error {
+func (s server) checkStatus(ctx context.Context, master proc.Process, base string) error {
 	status, err := web.ResolvePage(s.status, base, "")
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/integration/loopback"
 	"systole/resources"
 )
@@ -109,7 +109,7 @@ func (s *site) get(path string) string {
 	return string(b)
 }
 
-func (s *site) pid() int { return procfs.ReadPIDFile(s.dir + "/run/pid") }
+func (s *site) pid() int { return proc.ReadPIDFile(s.dir + "/run/pid") }
 
 func TestLife(t *testing.T) {
 	s := newSite(t)
@@ -128,7 +128,7 @@ func TestLife(t *testing.T) {
 	}
 	s.run(resources.ActionMonitor, resources.OK, "")
 	s.run(resources.ActionStop, resources.OK, "")
-	if left := procfs.Session(pid); len(left) > 0 {
+	if left := proc.Session(pid); len(left) > 0 {
 		t.Errorf("left: %+v", left)
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning, "")
@@ -247,7 +247,7 @@ func TestKilledMaster(t *testing.T) {
 	}
 	s.run(resources.ActionMonitor, resources.ErrGeneric, "workers are still running") // and they answer
 	s.run(resources.ActionStart, resources.OK, "")
-	if left := procfs.Session(pid); len(left) > 0 {
+	if left := proc.Session(pid); len(left) > 0 {
 		t.Errorf("left: %+v", left)
 	}
 }
@@ -294,7 +294,7 @@ func TestFilesGone(t *testing.T) {
 		s.run(resources.ActionMonitor, resources.OK, "")
 	}
 	s.run(resources.ActionStop, resources.OK, "")
-	if left := procfs.Session(pid); len(left) > 0 {
+	if left := proc.Session(pid); len(left) > 0 {
 		t.Errorf("left: %+v", left)
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning, "")

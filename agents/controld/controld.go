@@ -13,7 +13,7 @@ import (
 
 	"systole/agents/controld/kernel"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -116,7 +116,7 @@ func (a Agent) start(ctx context.Context) error {
 
 // checkNoForeignDaemon fails if dlm_controld is running, and so controls the lock manager.
 func checkNoForeignDaemon() error {
-	if found := procfs.Named(foreignDaemon); len(found) > 0 {
+	if found := proc.Named(foreignDaemon); len(found) > 0 {
 		const remedy = "unmount all GFS2 file systems, then stop and disable dlm.service"
 		return fmt.Errorf("dlm_controld is running (process %d): %s", found[0].PID, remedy)
 	}

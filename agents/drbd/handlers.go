@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/process"
 )
 
@@ -17,12 +17,12 @@ import (
 const handlerGrace = 2 * time.Second
 
 // helpers returns the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
-func (m mirror) helpers() []procfs.Process {
-	isHelper := func(p procfs.Process) bool {
+func (m mirror) helpers() []proc.Process {
+	isHelper := func(p proc.Process) bool {
 		return strings.HasSuffix(strings.TrimSpace(p.Command), " fence-peer "+m.name)
 	}
-	return procfs.Select(func(pid int) bool {
-		return strings.HasPrefix(procfs.Name(pid), "drbdadm") && procfs.Is(pid, isHelper)
+	return proc.Select(func(pid int) bool {
+		return strings.HasPrefix(proc.Name(pid), "drbdadm") && proc.Is(pid, isHelper)
 	})
 }
 
@@ -45,7 +45,7 @@ func (m mirror) endHandlers(ctx context.Context) error {
 	if m.awaitHandlers(ctx) {
 		return nil
 	}
-	all := procfs.Living(procfs.PIDs())
+	all := proc.Living(proc.PIDs())
 	family := m.helpers()
 	for i := 0; i < len(family); i++ {
 		for _, p := range all {
@@ -55,7 +55,7 @@ func (m mirror) endHandlers(ctx context.Context) error {
 		}
 	}
 	return process.EndAll(ctx, "the fence-peer handler of "+m.name, func(pid int) bool {
-		isIt := func(f procfs.Process) bool { return f.PID == pid && f.Session == procfs.SessionOf(pid) }
+		isIt := func(f proc.Process) bool { return f.PID == pid && f.Session == proc.SessionOf(pid) }
 		return slices.ContainsFunc(family, isIt)
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -37,10 +37,10 @@ func TestNoHandlerIsLeft(t *testing.T) {
 		own := f.callHandler(name)
 		other := f.callHandler(name + "-other")
 		f.does(action, resources.OK, "drbd_resource="+name)
-		if _, lives := procfs.Find(own); lives {
+		if _, lives := proc.Find(own); lives {
 			t.Errorf("the handler has outlived the %s", action)
 		}
-		if _, lives := procfs.Find(other); !lives {
+		if _, lives := proc.Find(other); !lives {
 			t.Errorf("the %s has ended the handler of another resource", action)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file finds servers that use the local files hidden beneath a mount point. Once something is mounted there, each
@@ -28,7 +28,7 @@ type Servers struct {
 // Beneath is what [LookBeneath] has found.
 type Beneath struct {
 	Mounted bool // something is mounted on the directory
-	found   []procfs.Process
+	found   []proc.Process
 }
 
 // resolveTimeout bounds the lookup of a path, which may hang in a file system whose server is gone.
@@ -47,7 +47,7 @@ func LookBeneath(ctx context.Context, dir string, servers Servers) (b Beneath, e
 	}
 	if real != "" {
 		_, b.Mounted = table.At(real)
-		b.found, err = unlessDone(ctx, func() []procfs.Process { return servers.beneath(ctx, table, real) })
+		b.found, err = unlessDone(ctx, func() []proc.Process { return servers.beneath(ctx, table, real) })
 	}
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return Beneath{}, fmt.Errorf("cannot list the processes that use %s: %w", dir, err)
@@ -78,21 +78,21 @@ func unlessDone[T any](ctx context.Context, query func() T) (found T, err error)
 }
 
 // beneath returns the servers that use the files beneath dir, with all other processes of their units; nil if ctx ends.
-func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []procfs.Process {
-	units, _ := procfs.Systemd()
+func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []proc.Process {
+	units, _ := proc.Systemd()
 	var affectedUnits []string // killed entirely: surviving processes would shut down cleanly, and write files
 	var found []int
 	members := units.Members(s.Units...)
 	candidates := slices.Values(members)
 	if s.Program != nil {
-		candidates = procfs.All()
+		candidates = proc.All()
 	}
 	for pid := range candidates {
 		if ctx.Err() != nil {
 			return nil
 		}
 		_, inUnit := slices.BinarySearch(members, pid)
-		isServer := inUnit || s.Program(procfs.Name(pid)) && procfs.OutsideContainers(pid)
+		isServer := inUnit || s.Program(proc.Name(pid)) && proc.OutsideContainers(pid)
 		if !isServer || !table.Beneath(pid, dir) {
 			continue
 		}
@@ -101,7 +101,7 @@ func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []
 			affectedUnits = append(affectedUnits, units.Of(pid))
 		}
 	}
-	return procfs.Living(append(units.Members(affectedUnits...), found...))
+	return proc.Living(append(units.Members(affectedUnits...), found...))
 }
 
 // Server names one of the processes; "" if there are none.
@@ -109,15 +109,15 @@ func (b Beneath) Server() string {
 	if len(b.found) == 0 {
 		return ""
 	}
-	return procfs.Describe(b.found[0])
+	return proc.Describe(b.found[0])
 }
 
 // Kill ends the processes. All are stopped first, so that none reacts to the end of another.
 func (b Beneath) Kill(ctx context.Context) error {
 	var errs []error
-	handles := map[procfs.Process]*procfs.Handle{}
+	handles := map[proc.Process]*proc.Handle{}
 	for _, p := range b.found {
-		switch h, err := procfs.Open(p.PID); {
+		switch h, err := proc.Open(p.PID); {
 		case err == nil:
 			defer h.Close()
 			handles[p] = h
@@ -131,7 +131,7 @@ func (b Beneath) Kill(ctx context.Context) error {
 	}
 	for p, h := range handles {
 		if !h.Wait(ctx) {
-			errs = append(errs, fmt.Errorf("%s cannot be killed", procfs.Describe(p)))
+			errs = append(errs, fmt.Errorf("%s cannot be killed", proc.Describe(p)))
 		}
 	}
 	return errors.Join(errs...)

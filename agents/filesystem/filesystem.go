@@ -20,7 +20,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
@@ -255,11 +255,11 @@ func (c config) checkUsable(m mounts.Mount) error {
 func (c config) checkPendingMount(ctx context.Context) error {
 	var mounting []int
 	for pid := range process.ScopeOf(ctx).Commands() {
-		if name := procfs.Name(pid); name == "mount" || strings.HasPrefix(name, "mount.") {
+		if name := proc.Name(pid); name == "mount" || strings.HasPrefix(name, "mount.") {
 			mounting = append(mounting, pid)
 		}
 	}
-	for _, p := range procfs.Living(mounting) {
+	for _, p := range proc.Living(mounting) {
 		if strings.HasSuffix(p.Command, " "+c.dir) || strings.Contains(p.Command, " "+c.dir+" ") {
 			return fmt.Errorf("process %d is still trying to mount %s (%s) and cannot be killed", p.PID, c.dir, p.Command)
 		}

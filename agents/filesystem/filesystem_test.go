@@ -14,7 +14,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/nstest"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -265,12 +265,12 @@ func TestStopEscalation(t *testing.T) {
 	if res := w.must(resources.ErrGeneric, spare); !strings.Contains(res.Reason, "sleep 60 (its working directory)") {
 		t.Errorf("the processes in the way are not named: %s", res.Reason)
 	}
-	if _, alive := procfs.Find(gentle.Process.Pid); !alive {
+	if _, alive := proc.Find(gentle.Process.Pid); !alive {
 		t.Error("force_unmount=false has ended a process")
 	}
 	w.must(resources.OK, w.op(resources.ActionStop, params...))
 	for _, cmd := range []*exec.Cmd{gentle, deaf} {
-		if p, alive := procfs.Find(cmd.Process.Pid); alive {
+		if p, alive := proc.Find(cmd.Process.Pid); alive {
 			t.Errorf("still there: %+v", p)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file predicts what would block a stop, or be killed by it. It does not touch the mounted file system.
@@ -61,7 +61,7 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	users, err := mounts.LikelyUsers(ctx, c.dir)
 	for _, u := range users {
 		if u.PID != os.Getpid() && u.Parent != os.Getpid() { // skip this process and its own checks
-			all = append(all, Holder{Text: procfs.Describe(u.Process) + " uses it", Blocks: !c.force, PIDs: []int{u.PID}, Container: inOtherPIDNamespace(u.PID)})
+			all = append(all, Holder{Text: proc.Describe(u.Process) + " uses it", Blocks: !c.force, PIDs: []int{u.PID}, Container: inOtherPIDNamespace(u.PID)})
 		}
 	}
 	return all, err
@@ -74,8 +74,8 @@ func otherMounts(t mounts.Table, dev string, unmounted []mounts.Mount) (all []Ho
 		all = append(all, Holder{Text: "it is also mounted on " + m.Point, Blocks: true})
 	}
 	for _, ns := range elsewhere {
-		if p, lives := procfs.Find(ns.PIDs[0]); lives {
-			all = append(all, Holder{Text: procfs.Describe(p) + " has it mounted in a container or another mount namespace",
+		if p, lives := proc.Find(ns.PIDs[0]); lives {
+			all = append(all, Holder{Text: proc.Describe(p) + " has it mounted in a container or another mount namespace",
 				Blocks: true, PIDs: ns.PIDs, Container: slices.ContainsFunc(ns.PIDs, inOtherPIDNamespace)})
 		}
 	}

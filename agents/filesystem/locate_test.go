@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/nstest"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -62,7 +62,7 @@ func TestCoveredStackedAndNested(t *testing.T) {
 	w.holder(w.dir+"/a/b", false)
 	does("monitor", resources.OK)
 	does("stop", resources.OK)
-	if _, alive := procfs.Find(innocent.Process.Pid); !alive {
+	if _, alive := proc.Find(innocent.Process.Pid); !alive {
 		t.Error("a process in a covered mount was ended")
 	}
 	w.left("below")

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // stop unmounts the configured file system, and verifies that the kernel has released it.
@@ -243,7 +243,7 @@ func (l escalation) signal(users []mounts.User, s unix.Signal, sent map[int]unix
 		if slices.Contains(spared, u.PID) || sent[u.PID] == s {
 			continue
 		}
-		h, err := procfs.Open(u.PID)
+		h, err := proc.Open(u.PID)
 		if err != nil {
 			continue // gone
 		}
@@ -264,7 +264,7 @@ func (l escalation) signal(users []mounts.User, s unix.Signal, sent map[int]unix
 }
 
 // atPrompt recognises an interactive shell, which ignores TERM. Nothing else gets HUP: a script would skip its cleanup, and a server would reload.
-func atPrompt(p procfs.Process) bool {
+func atPrompt(p proc.Process) bool {
 	_, arguments, _ := strings.Cut(p.Command, " ")
 	runsScript := slices.ContainsFunc(strings.Fields(arguments), func(word string) bool { return word[0] != '-' })
 	return !runsScript && slices.Contains([]string{"sh", "ash", "bash", "dash", "csh", "tcsh", "ksh", "mksh", "zsh", "fish"}, p.Name)
@@ -275,7 +275,7 @@ func ancestors() (pids []int) {
 	pids = []int{1}
 	for pid := os.Getpid(); pid > 1 && len(pids) < 64; {
 		pids = append(pids, pid)
-		p, ok := procfs.Find(pid)
+		p, ok := proc.Find(pid)
 		if !ok {
 			break
 		}
@@ -294,7 +294,7 @@ func awaitExit(ctx context.Context, users []mounts.User, until time.Time) {
 		if slices.Contains(spared, u.PID) {
 			continue
 		}
-		if h, err := procfs.Open(u.PID); err == nil {
+		if h, err := proc.Open(u.PID); err == nil {
 			waited = true
 			h.Wait(ctx)
 			h.Close()

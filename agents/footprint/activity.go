@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file finds out which directories and files processes use. It reads only /proc and the control groups.
 
 // UnitProcesses returns the processes of each unit that has any.
 func UnitProcesses() map[string][]int {
-	units, _ := procfs.Systemd()
+	units, _ := proc.Systemd()
 	return units.All()
 }
 
@@ -35,7 +35,7 @@ func ActivityOf(pids []int, sample int) (a Activity) {
 	if len(pids) > sample {
 		pids = slices.Concat(pids[:sample-sample/2], pids[len(pids)-sample/2:])
 	}
-	for _, p := range procfs.Living(pids) {
+	for _, p := range proc.Living(pids) {
 		var st unix.Stat_t
 		dir, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", p.PID))
 		if err != nil || unix.Stat(fmt.Sprint("/proc/", p.PID), &st) != nil {
@@ -56,7 +56,7 @@ func ActivityOf(pids []int, sample int) (a Activity) {
 // writing returns the files that a process has open for writing, by the mode of each link in /proc/PID/fd.
 func writing(pid int) (files []string) {
 	const mostDescriptors, ownerWrites = 512, fs.FileMode(0o200)
-	for _, fd := range procfs.Descriptors(pid, mostDescriptors) {
+	for _, fd := range proc.Descriptors(pid, mostDescriptors) {
 		link := fmt.Sprintf("/proc/%d/fd/%d", pid, fd)
 		target, _ := os.Readlink(link)
 		if fd <= unix.Stderr || !filepath.IsAbs(target) {

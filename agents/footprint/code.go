@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -31,7 +31,7 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 		if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); err == nil {
 			c.Programs = append(c.Programs, strings.TrimSuffix(program, " (deleted)"))
 		}
-		isMain := !slices.ContainsFunc(all, func(parent procfs.Process) bool { return parent.PID == p.Parent })
+		isMain := !slices.ContainsFunc(all, func(parent proc.Process) bool { return parent.PID == p.Parent })
 		if isMain {
 			c.Modules = append(c.Modules, modulesOf(p.PID)...)
 			var st unix.Stat_t
@@ -39,7 +39,7 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 				c.Users = append(c.Users, st.Uid)
 			}
 		}
-		birth, alive := procfs.BirthOf(p.PID)
+		birth, alive := proc.BirthOf(p.PID)
 		if began := time.Now().Add(-birth.Age()); alive && began.After(c.Newest) {
 			c.Newest = began
 		}
@@ -50,19 +50,19 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 }
 
 // origins caches each process's Origin. It may be stale for a sleeping process that was moved to another control group.
-var origins procfs.Memo[Origin]
+var origins proc.Memo[Origin]
 
 // processesOf returns a resource's processes. It scans all of /proc only if the resource's unit or scope has none.
-func processesOf(resource string, agent resources.AgentID) []procfs.Process {
-	units, _ := procfs.Systemd()
+func processesOf(resource string, agent resources.AgentID) []proc.Process {
+	units, _ := proc.Systemd()
 	members := units.MembersOfAny(func(unit string) bool {
 		return Origin{unit: unit}.Is(resource, agent) || strings.HasPrefix(unit, "systole-"+resource)
 	})
 	members = slices.DeleteFunc(members, func(pid int) bool { return !OriginOf(pid).Is(resource, agent) })
 	if len(members) > 0 {
-		return procfs.Living(members)
+		return proc.Living(members)
 	}
-	return procfs.Select(func(pid int) bool {
+	return proc.Select(func(pid int) bool {
 		origin, _ := origins.Of(pid, func() (Origin, bool) { return OriginOf(pid), true })
 		return origin.Is(resource, agent)
 	})

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -37,10 +37,10 @@ var tcpHolders, udpHolders holderCache
 func (h *holderCache) listeners(sockets map[string]netip.AddrPort) (all []Listener) {
 	hasOrigin := map[netip.AddrPort]bool{}
 	for _, pid := range h.of(sockets) {
-		for _, name := range procfs.EarlySockets(pid) {
+		for _, name := range proc.EarlySockets(pid) {
 			if addr, ok := sockets[name]; ok {
 				origin := OriginOf(pid)
-				all = append(all, Listener{Addr: addr, Program: procfs.Name(pid), origin: origin})
+				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: origin})
 				hasOrigin[addr] = hasOrigin[addr] || origin != Origin{}
 			}
 		}
@@ -57,8 +57,8 @@ func (h *holderCache) of(sockets map[string]netip.AddrPort) (pids []int) {
 		return *last
 	}
 	listens := func(name string) bool { return sockets[name].IsValid() }
-	for pid := range procfs.All() {
-		if pid != 1 && slices.ContainsFunc(procfs.EarlySockets(pid), listens) {
+	for pid := range proc.All() {
+		if pid != 1 && slices.ContainsFunc(proc.EarlySockets(pid), listens) {
 			pids = append(pids, pid)
 		}
 	}
@@ -69,7 +69,7 @@ func (h *holderCache) of(sockets map[string]netip.AddrPort) (pids []int) {
 func holdAll(pids []int, sockets map[string]netip.AddrPort) bool {
 	missing := maps.Clone(sockets)
 	for _, pid := range pids {
-		for _, name := range procfs.EarlySockets(pid) {
+		for _, name := range proc.EarlySockets(pid) {
 			delete(missing, name)
 		}
 	}

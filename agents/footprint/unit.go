@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file finds where the processes in a unit's control group listen.
@@ -27,7 +27,7 @@ type UnitSockets struct {
 
 // SocketsOfUnit returns the sockets of a unit, given its full name and its main process (0 if systemd knows none).
 func SocketsOfUnit(unit string, main int) (s UnitSockets) {
-	units, _ := procfs.Systemd()
+	units, _ := proc.Systemd()
 	listening := daemon.TCPSockets()
 	table, _ := os.ReadFile("/proc/net/netlink") // without it, no process is known to follow
 	subscribed := parseAddressSubscribers(string(table))
@@ -37,7 +37,7 @@ func SocketsOfUnit(unit string, main int) (s UnitSockets) {
 			continue
 		}
 		getsAddressEvents := false
-		for _, file := range procfs.Files(pid) {
+		for _, file := range proc.Files(pid) {
 			getsAddressEvents = getsAddressEvents || subscribed[file]
 			if at, listens := listening[file]; listens && (pid == main || at.Port() < daemon.FirstEphemeral) {
 				held[pid] = append(held[pid], at)
@@ -45,7 +45,7 @@ func SocketsOfUnit(unit string, main int) (s UnitSockets) {
 		}
 		s.FollowsAddresses = s.FollowsAddresses || getsAddressEvents && held[pid] != nil
 	}
-	s.Listens = mainFirst(held, main, procfs.ParentOf)
+	s.Listens = mainFirst(held, main, proc.ParentOf)
 	return s
 }
 

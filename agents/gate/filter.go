@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file makes other processes' listening sockets ignore new clients, by attaching a socket filter (socket(7),
@@ -62,8 +62,8 @@ func eachListener(ports []uint16, change func(socket int) error) error {
 	sockets := daemon.TCPSockets()
 	maps.DeleteFunc(sockets, func(_ string, at netip.AddrPort) bool { return !slices.Contains(ports, at.Port()) })
 	failed := map[string]error{}
-	for _, holder := range procfs.SocketOwners(slices.Collect(maps.Keys(sockets))) {
-		for _, fd := range procfs.Descriptors(holder.PID, allDescriptors) {
+	for _, holder := range proc.SocketOwners(slices.Collect(maps.Keys(sockets))) {
+		for _, fd := range proc.Descriptors(holder.PID, allDescriptors) {
 			if len(sockets) == 0 {
 				return nil
 			}

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/process"
 )
 
@@ -231,11 +231,11 @@ func listener(path string) (pid int, err error) {
 		}
 		socket := "socket:[" + f[inode] + "]"
 		isChild := func(pid int) bool {
-			return procfs.SessionOf(pid) == pid && slices.Contains(procfs.EarlySockets(pid), socket)
+			return proc.SessionOf(pid) == pid && slices.Contains(proc.EarlySockets(pid), socket)
 		}
-		found := procfs.Select(isChild) // try the cheap search first, because a renewal is waiting
+		found := proc.Select(isChild) // try the cheap search first, because a renewal is waiting
 		if len(found) == 0 {
-			found = procfs.SocketOwners([]string{socket})
+			found = proc.SocketOwners([]string{socket})
 		}
 		if len(found) > 0 {
 			return found[0].PID, nil

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
 	"systole/agents/nofollow"
@@ -130,11 +130,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // running returns the server's PID, even if its pid file was removed or overwritten.
 func (s server) running() (pid int, ok bool) {
 	mine := envPIDFile + "=" + s.pidfile
-	if pid = procfs.ReadPIDFile(s.pidfile); procfs.StartedWithEnv(pid, mine) {
+	if pid = proc.ReadPIDFile(s.pidfile); proc.StartedWithEnv(pid, mine) {
 		return pid, true
 	}
-	found := procfs.Select(func(pid int) bool {
-		return procfs.SessionOf(pid) == pid && procfs.Name(pid) == Metadata.Name && procfs.OutsideContainers(pid) && procfs.StartedWithEnv(pid, mine)
+	found := proc.Select(func(pid int) bool {
+		return proc.SessionOf(pid) == pid && proc.Name(pid) == Metadata.Name && proc.OutsideContainers(pid) && proc.StartedWithEnv(pid, mine)
 	})
 	if len(found) == 0 {
 		return 0, false
@@ -150,7 +150,7 @@ func (s server) start(ctx context.Context) error {
 		return err
 	}
 	defer output.Close()
-	if !procfs.StartedWithEnv(procfs.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
+	if !proc.StartedWithEnv(proc.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
 		if err := s.spawn(ctx, output); err != nil {
 			return err
 		}
@@ -236,10 +236,10 @@ func (s server) checkHealth(ctx context.Context) error {
 
 func (s server) stop(ctx context.Context) error {
 	if pid, running := s.running(); running {
-		h, err := procfs.Open(pid)
+		h, err := proc.Open(pid)
 		if err == nil {
 			defer h.Close()
-			if !h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, procfs.Step{Signal: unix.SIGKILL}) {
+			if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, proc.Step{Signal: unix.SIGKILL}) {
 				return fmt.Errorf("the server (process %d) did not exit", pid)
 			}
 		} else if !errors.Is(err, unix.ESRCH) {
@@ -263,7 +263,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	pid, running := s.running()
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if !running || err != nil {
 		return ctx.Err() == nil
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/integration/loopback"
 	"systole/resources"
 )
@@ -80,15 +80,15 @@ func TestLife(t *testing.T) {
 	pidfile := filepath.Join(r.a.cfg.Dir, "httpd-web.pid")
 	noticed := make(chan bool, 1)
 	go func() { noticed <- r.a.Watch(t.Context(), r.op) }()
-	pid := procfs.ReadPIDFile(pidfile)
-	if p, _ := procfs.Find(pid); p.Name != "httpd" {
+	pid := proc.ReadPIDFile(pidfile)
+	if p, _ := proc.Find(pid); p.Name != "httpd" {
 		t.Errorf("the server is called %q: killall does not find it", p.Name)
 	}
 	syscall.Kill(pid, syscall.SIGKILL)
 	if !<-noticed {
 		t.Error("its death was not noticed")
 	}
-	for _, alive := procfs.Find(pid); alive; _, alive = procfs.Find(pid) {
+	for _, alive := proc.Find(pid); alive; _, alive = proc.Find(pid) {
 	}
 	r.run(resources.ActionMonitor, resources.NotRunning)
 	if err := os.WriteFile(pidfile, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil { // a stranger

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
@@ -389,7 +389,7 @@ func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	i, _ := a.read(op) // only the name is needed, which is set even after an error
 	pid, alive := i.process()
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if !alive || err != nil {
 		return ctx.Err() == nil
 	}

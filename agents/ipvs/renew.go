@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 )
@@ -29,12 +29,12 @@ func (i instance) renew(ctx context.Context, st control.Status) error {
 	if _, err := i.validate(); err != nil { // a new process could not load the configuration, so keep the old one
 		return nil
 	}
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if err != nil {
 		return nil // the next monitor revives it
 	}
 	defer h.Close()
-	h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: exitGrace}, procfs.Step{Signal: unix.SIGKILL})
+	h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: exitGrace}, proc.Step{Signal: unix.SIGKILL})
 	if err := i.ensureProcess(ctx, false); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/process"
@@ -23,15 +23,15 @@ import (
 
 // process returns the PID of this resource's director process, and whether that process is alive.
 func (i instance) process() (pid int, alive bool) {
-	pid = procfs.ReadPIDFile(i.pidfile())
+	pid = proc.ReadPIDFile(i.pidfile())
 	mine := func(pid int) bool {
-		return procfs.StartedWithEnv(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
+		return proc.StartedWithEnv(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
 	}
 	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
 		return pid, mine(pid)
 	}
 	// The state file exists but the pid file is missing, so search for the process.
-	found := procfs.Select(func(pid int) bool { return procfs.SessionOf(pid) == pid && procfs.OutsideContainers(pid) && mine(pid) })
+	found := proc.Select(func(pid int) bool { return proc.SessionOf(pid) == pid && proc.OutsideContainers(pid) && mine(pid) })
 	if len(found) == 0 {
 		return 0, false
 	}
@@ -97,7 +97,7 @@ func (i instance) killIfHung(ctx context.Context) error {
 	if ctx.Err() != nil { // no time is left for a successor
 		return err
 	}
-	if !h.End(ctx, procfs.Step{Signal: unix.SIGKILL}) {
+	if !h.End(ctx, proc.Step{Signal: unix.SIGKILL}) {
 		return fmt.Errorf("the director's process (%d) does not answer, and did not exit when it was killed", pid)
 	}
 	return nil
@@ -136,8 +136,8 @@ func (i instance) await(ctx context.Context, pid int) error {
 }
 
 // openProcess returns neither a handle nor an error if the process is gone.
-func openProcess(pid int) (*procfs.Handle, error) {
-	h, err := procfs.Open(pid)
+func openProcess(pid int) (*proc.Handle, error) {
+	h, err := proc.Open(pid)
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
 		return nil, nil
 	}

@@ -22,7 +22,7 @@ import (
 	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -285,7 +285,7 @@ func TestCompareUnderWrites(t *testing.T) {
 func TestMySQLDoesNotCloneMyISAM(t *testing.T) {
 	_, a, _ := newShop(t)
 	a.exec("CREATE TABLE shop.m (n INT) ENGINE=MyISAM")
-	if _, err := runTask[seed.Offer](t.Context(), a, peerapi.TaskOffer); !strings.Contains(fmt.Sprint(err), "shop.m") {
+	if _, err := runTask[seed.Offer](t.Context(), a, rpc.TaskOffer); !strings.Contains(fmt.Sprint(err), "shop.m") {
 		t.Errorf("the offer fails with %v", err)
 	}
 }
@@ -296,7 +296,7 @@ func TestStalledCopyHoldsUpNoClient(t *testing.T) {
 	out, in := io.Pipe()
 	defer out.Close()
 	go func() {
-		in.CloseWithError(a.agent.Answer(t.Context(), a.operation(), Request{Task: peerapi.TaskCopy}, in))
+		in.CloseWithError(a.agent.Answer(t.Context(), a.operation(), Request{Task: rpc.TaskCopy}, in))
 	}()
 	seen := bufio.NewReader(out)
 	for { // these files are copied under the lock

@@ -5,7 +5,7 @@ import (
 	"systole/agents/mysql/internal/compare"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/seed"
 )
 
@@ -19,21 +19,21 @@ type Cluster = attrs.Cluster
 type Roster = attrs.Roster
 
 // TableName is a table in a [Request].
-type TableName = peerapi.TableName
+type TableName = rpc.TableName
 
 // Task is the kind of a [Request].
-type Task = peerapi.Task
+type Task = rpc.Task
 
 // The tasks for commands. Their answers are JSON.
 const (
-	TaskPlan     = peerapi.TaskPlan     // fails if a rebuild would be refused, and answers a Seeding
-	TaskRebuild  = peerapi.TaskRebuild  // begins to replace this instance, and answers a Seeding
-	TaskProgress = peerapi.TaskProgress // answers a Seeding
-	TaskCompare  = peerapi.TaskCompare  // on the primary; answers a Comparison for each replica
+	TaskPlan     = rpc.TaskPlan     // fails if a rebuild would be refused, and answers a Seeding
+	TaskRebuild  = rpc.TaskRebuild  // begins to replace this instance, and answers a Seeding
+	TaskProgress = rpc.TaskProgress // answers a Seeding
+	TaskCompare  = rpc.TaskCompare  // on the primary; answers a Comparison for each replica
 )
 
 // Request is a task for the instance of a replicated resource on one node.
-type Request = peerapi.Request
+type Request = rpc.Request
 
 // Stage is how far a [Seeding] has come; "" if there is none.
 type Stage = seed.Stage

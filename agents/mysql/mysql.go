@@ -16,7 +16,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/inspect"
 	"systole/agents/mysql/internal/mysqld"
@@ -127,7 +127,7 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	if !running {
 		return ctx.Err() == nil
 	}
-	h, err := procfs.Open(p.PID)
+	h, err := proc.Open(p.PID)
 	if err != nil {
 		return ctx.Err() == nil
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/process"
 )
@@ -22,12 +22,12 @@ import (
 // daemon is identified by its name, namespace and root directory, whoever started it.
 
 // daemons returns the living processes of a name, outside of containers.
-func daemons(name string) []procfs.Process {
-	return procfs.Select(func(pid int) bool { return isNamed(pid, name) && procfs.OutsideContainers(pid) })
+func daemons(name string) []proc.Process {
+	return proc.Select(func(pid int) bool { return isNamed(pid, name) && proc.OutsideContainers(pid) })
 }
 
 func isNamed(pid int, name string) bool {
-	return daemon.IsNamed(procfs.Process{Name: procfs.Name(pid)}, name)
+	return daemon.IsNamed(proc.Process{Name: proc.Name(pid)}, name)
 }
 
 // checkDaemon fails unless the named daemon runs, and keeps its state where this server does.
@@ -39,14 +39,14 @@ func (a *Server) checkDaemon(name string) error {
 	for _, p := range found {
 		if place := a.foreignStatePath(p); place != "" {
 			return fmt.Errorf("%s keeps its state in %s, separately from this NFS server, so clients would not be able to reclaim their locks after a failover; "+
-				"disable the unit that started that process", procfs.Describe(p), place)
+				"disable the unit that started that process", proc.Describe(p), place)
 		}
 	}
 	return nil
 }
 
 // foreignStatePath returns where a daemon keeps its state, if that is not this server's directory or is hidden beneath it.
-func (a *Server) foreignStatePath(p procfs.Process) string {
+func (a *Server) foreignStatePath(p proc.Process) string {
 	var links []string
 	switch p.Name {
 	case "nfsdcld":
@@ -91,10 +91,10 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 		return err
 	}
 	return retry.Until(ctx, pollInterval, func(context.Context) error {
-		if ready(procfs.Files(pid)) {
+		if ready(proc.Files(pid)) {
 			return nil
 		}
-		_, alive := procfs.Find(pid)
+		_, alive := proc.Find(pid)
 		reason := cmp.Or(transcript.Text(), "see the system log for the reason")
 		if !alive {
 			return retry.Final(fmt.Errorf("%s %s exited immediately: %s", name, strings.Join(args, " "), reason))
@@ -138,12 +138,12 @@ func stopDaemons(ctx context.Context, spareOthers bool, names ...string) error {
 }
 
 func endProcess(ctx context.Context, pid int) (ended bool) {
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if err != nil {
 		return true
 	}
 	defer h.Close()
-	return h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: termGrace}, procfs.Step{Signal: unix.SIGKILL, Grace: killGrace})
+	return h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 }
 
 func (s server) stopOrder() []string {

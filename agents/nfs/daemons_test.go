@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 func TestDaemonWithItsStateElsewhere(t *testing.T) {
@@ -25,7 +25,7 @@ func TestDaemonWithItsStateElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
-		p := procfs.Process{PID: cmd.Process.Pid, Name: name}
+		p := proc.Process{PID: cmd.Process.Pid, Name: name}
 		if place := a.foreignStatePath(p); place != "" {
 			t.Errorf("the server's own %s is said to be astray in %s", name, place)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/nofollow"
 )
 
@@ -80,5 +80,5 @@ func (p paths) stale() bool {
 	if err != nil {
 		return false
 	}
-	return info.ModTime().Before(time.Now().Add(-procfs.Uptime()))
+	return info.ModTime().Before(time.Now().Add(-proc.Uptime()))
 }

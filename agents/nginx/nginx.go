@@ -22,7 +22,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
 	"systole/agents/process"
@@ -218,7 +218,7 @@ func (s server) reload(ctx context.Context) error {
 }
 
 // accepting reports whether a worker takes new connections, unlike one that "is shutting down".
-func accepting(p procfs.Process) bool { return p.Command == "nginx: worker process" }
+func accepting(p proc.Process) bool { return p.Command == "nginx: worker process" }
 
 func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
 
@@ -242,11 +242,11 @@ func (s server) daemon(ctx context.Context) daemon.Daemon {
 	})
 	return daemon.Daemon{
 		Name: "nginx", PIDFile: s.pidfile, Log: s.log,
-		Kind: func(p procfs.Process) bool {
+		Kind: func(p proc.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "nginx: ")
 		},
-		Master: func(p procfs.Process) bool { return strings.Contains(p.Command, masterTitle) },
-		Match:  func(p procfs.Process) daemon.Match { return s.match(p.Command, builtIn) },
+		Master: func(p proc.Process) bool { return strings.Contains(p.Command, masterTitle) },
+		Match:  func(p proc.Process) daemon.Match { return s.match(p.Command, builtIn) },
 	}
 }
 
@@ -272,7 +272,7 @@ func (s server) match(title string, builtIn func() string) daemon.Match {
 
 // listens returns an error if another server listens at this one's addresses. At the status URL only another nginx counts,
 // because that URL may lead through a proxy such as HAProxy.
-func (s server) listens(ctx context.Context, master procfs.Process) error {
+func (s server) listens(ctx context.Context, master proc.Process) error {
 	if err := daemon.Listens(ctx, master, "tcp", s.addr); err != nil {
 		return err
 	}
@@ -283,7 +283,7 @@ func (s server) listens(ctx context.Context, master procfs.Process) error {
 	return err
 }
 
-func (s server) checkReady(ctx context.Context, master procfs.Process) error {
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/integration/loopback"
 	"systole/resources"
 )
@@ -89,7 +89,7 @@ func (s *site) page() string {
 	return strings.TrimSpace(string(b))
 }
 
-func (s *site) pid() int { return procfs.ReadPIDFile(filepath.Join(s.dir, "nginx.pid")) }
+func (s *site) pid() int { return proc.ReadPIDFile(filepath.Join(s.dir, "nginx.pid")) }
 
 func TestLife(t *testing.T) {
 	s := newSite(t)
@@ -137,8 +137,8 @@ func TestKilledMaster(t *testing.T) {
 		}
 	}()
 	pid := s.pid()
-	workers := procfs.Session(pid)
-	for end := time.Now().Add(testTimeout); len(workers) != 3; workers = procfs.Session(pid) { // the first may answer before the second is there
+	workers := proc.Session(pid)
+	for end := time.Now().Add(testTimeout); len(workers) != 3; workers = proc.Session(pid) { // the first may answer before the second is there
 		if time.Now().After(end) {
 			t.Fatalf("session of the master: %+v, want it and two workers", workers)
 		}
@@ -151,7 +151,7 @@ func TestKilledMaster(t *testing.T) {
 	case <-time.After(testTimeout):
 		t.Error("not noticed")
 	}
-	for _, alive := procfs.Find(pid); alive; _, alive = procfs.Find(pid) {
+	for _, alive := proc.Find(pid); alive; _, alive = proc.Find(pid) {
 	}
 	s.run(resources.ActionMonitor, resources.ErrGeneric) // workers still hold the port
 	s.run(resources.ActionStart, resources.OK)           // although nobody stopped it
@@ -159,12 +159,12 @@ func TestKilledMaster(t *testing.T) {
 		t.Errorf("page %q", got)
 	}
 	for _, w := range workers {
-		if p, alive := procfs.Find(w.PID); alive {
+		if p, alive := proc.Find(w.PID); alive {
 			t.Errorf("left of the killed nginx: %+v", p)
 		}
 	}
 	syscall.Kill(s.pid(), syscall.SIGKILL)
-	for _, alive := procfs.Find(s.pid()); alive; _, alive = procfs.Find(s.pid()) {
+	for _, alive := proc.Find(s.pid()); alive; _, alive = proc.Find(s.pid()) {
 	}
 	s.run(resources.ActionStop, resources.OK)
 	s.run(resources.ActionMonitor, resources.NotRunning)

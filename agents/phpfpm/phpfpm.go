@@ -25,7 +25,7 @@ import (
 	"systole/agents/internal/fastcgi"
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/routinecheck"
 	"systole/agents/nofollow"
 	"systole/agents/process"
@@ -187,10 +187,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 func (s server) daemon() daemon.Daemon {
 	return daemon.Daemon{
 		Name: "php-fpm", PIDFile: s.pidfile, Log: s.log, Match: s.match,
-		Kind: func(p procfs.Process) bool {
+		Kind: func(p proc.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "php-fpm: ")
 		},
-		Master: func(p procfs.Process) bool { return strings.HasPrefix(p.Command, masterTitle) },
+		Master: func(p proc.Process) bool { return strings.HasPrefix(p.Command, masterTitle) },
 	}
 }
 
@@ -200,7 +200,7 @@ const masterTitle = "php-fpm: master process"
 // usualFiles are where distributions have the configuration.
 var usualFiles = regexp.MustCompile(`^/etc/(php/[^/]+/fpm/)?php-fpm\.conf$`)
 
-func (s server) match(p procfs.Process) daemon.Match {
+func (s server) match(p proc.Process) daemon.Match {
 	shown, titled := strings.CutPrefix(p.Command, masterTitle+" (")
 	if !titled { // it is about to become a master, or is a worker
 		shown, _ = daemon.Option(p.Command, "--fpm-config")
@@ -212,7 +212,7 @@ func (s server) match(p procfs.Process) daemon.Match {
 	}
 	m := daemon.MatchFile(shown, file)
 	// The title shows no options, so the file is proof enough, unless the process wrote a pid file that the agent overrides.
-	if m == daemon.SameFile && procfs.ReadPIDFile(s.otherPIDFile) != p.PID {
+	if m == daemon.SameFile && proc.ReadPIDFile(s.otherPIDFile) != p.PID {
 		return daemon.Exact
 	}
 	return m
@@ -271,7 +271,7 @@ func (s server) launch(ctx context.Context) error {
 }
 
 // listens returns an error if another server would answer in the place of a pool.
-func (s server) listens(ctx context.Context, master procfs.Process) error {
+func (s server) listens(ctx context.Context, master proc.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
 		if network == "tcp" && len(s.monitored) == 0 {
@@ -284,7 +284,7 @@ func (s server) listens(ctx context.Context, master procfs.Process) error {
 	return nil
 }
 
-func (s server) checkReady(ctx context.Context, master procfs.Process) error {
+func (s server) checkReady(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 	"systole/agents/internal/fastcgi"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -183,7 +183,7 @@ func TestKilledMaster(t *testing.T) {
 	s.run(resources.ActionStart, resources.OK)
 	noticed := make(chan bool)
 	go func() { noticed <- Agent{}.Watch(t.Context(), resources.Op{Params: s.params}) }()
-	pid := procfs.ReadPIDFile(filepath.Join(s.dir, "pid"))
+	pid := proc.ReadPIDFile(filepath.Join(s.dir, "pid"))
 	if pid == 0 {
 		t.Fatal("no pid file")
 	}
@@ -193,7 +193,7 @@ func TestKilledMaster(t *testing.T) {
 	if !<-noticed {
 		t.Error("the end of the master was not noticed")
 	}
-	for _, alive := procfs.Find(pid); alive; _, alive = procfs.Find(pid) {
+	for _, alive := proc.Find(pid); alive; _, alive = proc.Find(pid) {
 	}
 	s.run(resources.ActionStart, resources.OK)
 	s.monitor(10, resources.OK)
@@ -255,13 +255,13 @@ func FuzzParseConfig(f *testing.F) {
 func TestConfigurationGone(t *testing.T) {
 	s := newSite(t)
 	s.run(resources.ActionStart, resources.OK)
-	pid := procfs.ReadPIDFile(filepath.Join(s.dir, "pid"))
+	pid := proc.ReadPIDFile(filepath.Join(s.dir, "pid"))
 	if err := os.Remove(s.params["config"]); err != nil {
 		t.Fatal(err)
 	}
 	s.run(resources.ActionMonitor, resources.OK)
 	s.run(resources.ActionStop, resources.OK)
-	if _, alive := procfs.Find(pid); alive {
+	if _, alive := proc.Find(pid); alive {
 		t.Error("it was called stopped and runs")
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning)

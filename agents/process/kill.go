@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -32,7 +32,7 @@ func Kill(ctx context.Context) error {
 	// The scope comes first, so that the service does not outlive the search for the rest.
 	signalAll(ctx, targets{scope.members, scope.Has}, unix.SIGKILL, 0)
 	both := func() []int {
-		return append(scope.members(), slices.DeleteFunc(procfs.PIDs(), func(pid int) bool { return !marked(pid) })...)
+		return append(scope.members(), slices.DeleteFunc(proc.PIDs(), func(pid int) bool { return !marked(pid) })...)
 	}
 	return killAll(ctx, name, targets{both, func(pid int) bool { return scope.Has(pid) || marked(pid) }})
 }
@@ -46,7 +46,7 @@ type targets struct {
 // EndAll ends the chosen processes, with SIGTERM and then SIGKILL. name is for the error, which is [ErrStuck]. chosen
 // is called for every process of the machine, which [Scope.End] avoids.
 func EndAll(ctx context.Context, name string, chosen func(pid int) bool) error {
-	return endAll(ctx, name, targets{procfs.PIDs, chosen})
+	return endAll(ctx, name, targets{proc.PIDs, chosen})
 }
 
 func endAll(ctx context.Context, name string, chosen targets) error {
@@ -68,10 +68,10 @@ func killAll(ctx context.Context, name string, chosen targets) error {
 // signalAll sends a signal to the chosen processes, and waits up to grace for them to exit. It reports whether there
 // were any.
 func signalAll(ctx context.Context, chosen targets, sig unix.Signal, grace time.Duration) bool {
-	found := procfs.Living(slices.DeleteFunc(chosen.list(), func(pid int) bool { return !chosen.has(pid) }))
-	var signalled []*procfs.Handle
+	found := proc.Living(slices.DeleteFunc(chosen.list(), func(pid int) bool { return !chosen.has(pid) }))
+	var signalled []*proc.Handle
 	for _, p := range found {
-		h, err := procfs.Open(p.PID)
+		h, err := proc.Open(p.PID)
 		if err != nil {
 			continue // it has ended, or the next round finds it
 		}

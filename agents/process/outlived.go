@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -32,15 +32,15 @@ func mark(ctx context.Context) []string {
 	if end, bounded := ctx.Deadline(); bounded {
 		left = time.Until(end)
 	}
-	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (procfs.Uptime() + left).Milliseconds(), name)}
+	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (proc.Uptime() + left).Milliseconds(), name)}
 }
 
-var marks procfs.Memo[string]
+var marks proc.Memo[string]
 
 // markOf returns the variable's value in a process; "" if it has none.
 func markOf(pid int) string {
 	value, _ := marks.Of(pid, func() (string, bool) {
-		env, readable := procfs.Environment(pid)
+		env, readable := proc.Environment(pid)
 		return env.Get(markName), readable
 	})
 	return value
@@ -62,15 +62,15 @@ func parseMark(value string) (session int, end time.Duration, name string, ok bo
 // is done; its error is [ErrStuck]. A [Command.Lasting] process is waited for just as long, and then left running.
 func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	found := map[string][]outlived{}
-	for _, p := range procfs.Select(leadsOnlyGroup) {
+	for _, p := range proc.Select(leadsOnlyGroup) {
 		pid := p.PID
 		if !mayBeOperation(p, owner(pid)) {
 			continue
 		}
-		value, _ := procfs.Variable(pid, markName)
+		value, _ := proc.Variable(pid, markName)
 		session, end, name, ok := parseMark(value)
 		name, ours := strings.CutPrefix(name, prefix)
-		if p, alive := procfs.Find(pid); ok && ours && alive && p.Session == session {
+		if p, alive := proc.Find(pid); ok && ours && alive && p.Session == session {
 			found[name] = append(found[name], outlived{pid, value, end})
 		}
 	}
@@ -91,12 +91,12 @@ func Outlived(prefix string) map[string]func(ctx context.Context) error {
 // leadsOnlyGroup reports whether pid leads a process group but not a session. It is a cheap filter before [mayBeOperation].
 func leadsOnlyGroup(pid int) bool {
 	group, _ := unix.Getpgid(pid)
-	return group == pid && procfs.SessionOf(pid) != pid
+	return group == pid && proc.SessionOf(pid) != pid
 }
 
 // mayBeOperation reports whether another daemon's [Run] may have started p. A process of another user never counts: a
 // service that runs as that user knows the mark, and could block its resource for ever.
-func mayBeOperation(p procfs.Process, owner int) bool {
+func mayBeOperation(p proc.Process, owner int) bool {
 	return p.Group == p.PID && p.Session != p.PID && p.Parent != os.Getpid() && owner == os.Geteuid()
 }
 
@@ -117,20 +117,20 @@ type outlived struct {
 }
 
 func (p outlived) wait(ctx context.Context) error {
-	h, err := procfs.Open(p.pid)
+	h, err := proc.Open(p.pid)
 	if err != nil {
 		return nil // it has ended
 	}
 	defer h.Close()
-	if value, _ := procfs.Variable(p.pid, markName); value != p.mark {
+	if value, _ := proc.Variable(p.pid, markName); value != p.mark {
 		return nil
 	}
-	timely, cancel := context.WithTimeout(ctx, p.end-procfs.Uptime())
+	timely, cancel := context.WithTimeout(ctx, p.end-proc.Uptime())
 	defer cancel()
 	if h.Wait(timely) {
 		return nil
 	}
-	if lasting, _ := procfs.Variable(p.pid, lastingName); lasting != "" {
+	if lasting, _ := proc.Variable(p.pid, lastingName); lasting != "" {
 		return nil
 	}
 	exited := make(chan struct{})

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -22,7 +22,7 @@ func killedDaemon(t *testing.T, mark, child string, timeout time.Duration) (pid 
 		t.Fatal(err)
 	}
 	for pid == 0 && t.Context().Err() == nil {
-		pid = procfs.ReadPIDFile(file)
+		pid = proc.ReadPIDFile(file)
 	}
 	t.Cleanup(func() { syscall.Kill(-pid, syscall.SIGKILL) })
 	syscall.Kill(daemon, syscall.SIGKILL)
@@ -59,7 +59,7 @@ func TestOutlivedIsWaitedFor(t *testing.T) {
 	if err := found["a:1"](t.Context()); err != nil || alive(pid) {
 		t.Errorf("%v; lives: %t", err, alive(pid))
 	}
-	left := procfs.ReadPIDFile(file + ".left")
+	left := proc.ReadPIDFile(file + ".left")
 	if left == 0 {
 		t.Fatal("it was not let finish")
 	}
@@ -72,15 +72,15 @@ func TestOutlivedIsWaitedFor(t *testing.T) {
 func TestMayBeOperation(t *testing.T) {
 	me := os.Geteuid()
 	for what, c := range map[string]struct {
-		p     procfs.Process
+		p     proc.Process
 		owner int
 		want  bool
 	}{
-		"an operation":          {procfs.Process{PID: 7, Group: 7, Session: 3, Parent: 1}, me, true},
-		"a daemon it began":     {procfs.Process{PID: 7, Group: 7, Session: 7, Parent: 1}, me, false},
-		"a program it runs":     {procfs.Process{PID: 8, Group: 7, Session: 3, Parent: 7}, me, false},
-		"one of this daemon":    {procfs.Process{PID: 7, Group: 7, Session: 3, Parent: os.Getpid()}, me, false},
-		"another user's claims": {procfs.Process{PID: 7, Group: 7, Session: 3, Parent: 1}, me + 1, false},
+		"an operation":          {proc.Process{PID: 7, Group: 7, Session: 3, Parent: 1}, me, true},
+		"a daemon it began":     {proc.Process{PID: 7, Group: 7, Session: 7, Parent: 1}, me, false},
+		"a program it runs":     {proc.Process{PID: 8, Group: 7, Session: 3, Parent: 7}, me, false},
+		"one of this daemon":    {proc.Process{PID: 7, Group: 7, Session: 3, Parent: os.Getpid()}, me, false},
+		"another user's claims": {proc.Process{PID: 7, Group: 7, Session: 3, Parent: 1}, me + 1, false},
 	} {
 		if got := mayBeOperation(c.p, c.owner); got != c.want {
 			t.Errorf("%s: %t", what, got)

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -22,7 +22,7 @@ const daemonUnit = "systoled.service"
 // The zero value has no processes. A service may run outside of its scope: an older release started it, or somebody by
 // hand. So an empty scope never proves that a service is stopped.
 type Scope struct {
-	units procfs.Units
+	units proc.Units
 	name  string
 	owner string // the systemd unit in which this program runs
 }
@@ -34,7 +34,7 @@ func ScopeOf(ctx context.Context) Scope {
 	if mark == "" || os.Geteuid() != 0 {
 		return Scope{}
 	}
-	units, booted := procfs.Systemd()
+	units, booted := proc.Systemd()
 	if !booted {
 		return Scope{}
 	}
@@ -78,7 +78,7 @@ func (s Scope) Rival(pid int) string {
 }
 
 // Processes returns the living processes of the scope.
-func (s Scope) Processes() []procfs.Process { return procfs.Living(s.members()) }
+func (s Scope) Processes() []proc.Process { return proc.Living(s.members()) }
 
 func (s Scope) members() []int { return s.units.Members(s.name) }
 
@@ -86,7 +86,7 @@ func (s Scope) members() []int { return s.units.Members(s.name) }
 // daemon. For the packaged daemon, that is its unit and the scope. For any other, it is all processes of the machine.
 func (s Scope) Commands() iter.Seq[int] {
 	if s.owner != daemonUnit {
-		return procfs.All()
+		return proc.All()
 	}
 	return slices.Values(s.units.Members(s.name, s.owner))
 }

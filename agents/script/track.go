@@ -18,7 +18,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/nofollow"
 	"systole/resources"
 )
@@ -175,7 +175,7 @@ func (r reading) sample(v resources.Values) (_ reading, why error) {
 	}
 	limit := func(n int64) int64 { return max(-maxTracked, min(n, maxTracked)) }
 	tracked := int(limit(limit(int64(n)) * limit(int64(v.Int("factor")))))
-	return r.after(tracked, procfs.Uptime(), v.Duration("rise"), v.Duration("fall")), why
+	return r.after(tracked, proc.Uptime(), v.Duration("rise"), v.Duration("fall")), why
 }
 
 func linked(device string) (int, error) {

@@ -7,7 +7,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -27,7 +27,7 @@ func (a *Agent) hasCopies(op resources.Op) bool { return a.cfg.Copies != nil && 
 
 // server describes the unit's server to package hangcheck.
 func (a *Agent) server(op resources.Op, st State, c serverCheck) hangcheck.Server {
-	units, _ := procfs.Systemd()
+	units, _ := proc.Systemd()
 	server := hangcheck.Server{
 		Dir: a.cfg.StateDir, Op: op, Address: c.address.String(), Firm: op.Params[hangcheck.Parameter] != "",
 		Processes: func() []int { return units.Members(cmp.Or(st.ID, a.unit)) },

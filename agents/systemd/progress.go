@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
@@ -31,6 +31,6 @@ func (st State) reportExtension(ctx context.Context) {
 
 // members returns the processes that are in the unit now.
 func (st State) members() []int {
-	units, _ := procfs.Systemd()
+	units, _ := proc.Systemd()
 	return units.Members(st.ID)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/agents/internal/daemon"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 )
 
@@ -56,7 +56,7 @@ type runRecord struct {
 	Invocation string
 	Occupant   processKind // what the run has left running
 	// Oldest is the unit's oldest process, which is tracked even if it leaves the control group.
-	Oldest procfs.Birth
+	Oldest proc.Birth
 	// Died is when the daemon was found dead; zero while it lives.
 	Died time.Time
 }
@@ -133,9 +133,9 @@ func (a *Agent) processes(st State, known runRecord) []int {
 	if known.Oldest.Lives() {
 		return []int{known.Oldest.PID}
 	}
-	units, _ := procfs.Systemd()
+	units, _ := proc.Systemd()
 	inSessions := units.MembersOfAny(func(unit string) bool { return strings.HasPrefix(unit, "session-") })
-	return slices.DeleteFunc(inSessions, func(pid int) bool { return !procfs.StartedWithEnv(pid, "INVOCATION_ID="+st.Invocation) })
+	return slices.DeleteFunc(inSessions, func(pid int) bool { return !proc.StartedWithEnv(pid, "INVOCATION_ID="+st.Invocation) })
 }
 
 func (a *Agent) members(st State) []int {
@@ -145,9 +145,9 @@ func (a *Agent) members(st State) []int {
 	return st.members()
 }
 
-func oldestOf(pids []int) (oldest procfs.Birth, found bool) {
+func oldestOf(pids []int) (oldest proc.Birth, found bool) {
 	for _, pid := range pids {
-		if birth, alive := procfs.BirthOf(pid); alive && (!found || birth.SinceBoot < oldest.SinceBoot) {
+		if birth, alive := proc.BirthOf(pid); alive && (!found || birth.SinceBoot < oldest.SinceBoot) {
 			oldest, found = birth, true
 		}
 	}

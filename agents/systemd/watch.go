@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/resources"
 )
@@ -42,7 +42,7 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon(): // each monitor classifies the process again
 		return retry.Sleep(ctx, recheckInterval)
 	}
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if err != nil {
 		return ctx.Err() == nil
 	}

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
@@ -108,12 +108,12 @@ func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 	}
 	_ = json.NewEncoder(argsPipe).Encode(startupArgs{a.socket(c), op.Params}) // if that fails, the speaker has ended
 	err = retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
-		if _, alive := procfs.Find(pid); !alive {
+		if _, alive := proc.Find(pid); !alive {
 			return retry.Final(fmt.Errorf("the VRRP process exited: %s", cmp.Or(output.Text(), "no output")))
 		}
 		return a.monitor(ctx, op, c)
 	})
-	if _, alive := procfs.Find(pid); err != nil && alive { // a stop could not find a speaker that has no socket yet
+	if _, alive := proc.Find(pid); err != nil && alive { // a stop could not find a speaker that has no socket yet
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 	return err
@@ -142,12 +142,12 @@ func end(ctx context.Context, socket string) error {
 	if err != nil {
 		return err
 	}
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
-	if !h.End(ctx, procfs.Step{Signal: unix.SIGTERM, Grace: termGrace}, procfs.Step{Signal: unix.SIGKILL}) {
+	if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL}) {
 		return fmt.Errorf("the VRRP process (%d) did not exit after SIGKILL", pid)
 	}
 	return nil

@@ -85,7 +85,7 @@ func TestFailuresAndMembershipHaveOneReader(t *testing.T) {
 // processListers are the files that may list /proc. Those besides the reader look for a watchdog's holder, and for a
 // directory's writers.
 var processListers = []string{
-	"agents/internal/procfs/census.go", "crm/node/watchdog/try.go", "crm/setup/template/datastep/tree.go",
+	"agents/internal/proc/census.go", "crm/node/watchdog/try.go", "crm/setup/template/datastep/tree.go",
 }
 
 func TestProcessesHaveOneReader(t *testing.T) {
@@ -102,7 +102,7 @@ func TestProcessesHaveOneReader(t *testing.T) {
 				}
 				word, ok := call.Args[0].(*ast.BasicLit)
 				if ok && listing.MatchString(word.Value) {
-					t.Errorf("%s lists all processes: ask agents/internal/procfs", s.position(n))
+					t.Errorf("%s lists all processes: ask agents/internal/proc", s.position(n))
 				}
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
@@ -73,19 +73,19 @@ func (p Process) pidFile() string { return p.File(".pid") }
 func (p Process) identity() string { return p.kind.settingsVariable() + "_PIDFILE=" + p.pidFile() }
 
 func (p Process) hasPID(pid int) bool {
-	return procfs.Name(pid) == p.kind.processName() && procfs.StartedWithEnv(pid, p.identity())
+	return proc.Name(pid) == p.kind.processName() && proc.StartedWithEnv(pid, p.identity())
 }
 
 func (p Process) isInOurNamespace(pid int) bool {
-	return p.hasPID(pid) && procfs.OutsideContainers(pid)
+	return p.hasPID(pid) && proc.OutsideContainers(pid)
 }
 
 // PID returns the process's PID, or 0 if it does not run.
 func (p Process) PID() int {
-	if pid := procfs.ReadPIDFile(p.pidFile()); p.hasPID(pid) {
+	if pid := proc.ReadPIDFile(p.pidFile()); p.hasPID(pid) {
 		return pid
 	}
-	if found := procfs.Select(p.isInOurNamespace); len(found) > 0 {
+	if found := proc.Select(p.isInOurNamespace); len(found) > 0 {
 		return found[0].PID
 	}
 	return 0
@@ -131,7 +131,7 @@ func (p Process) Stop(ctx context.Context) error {
 
 // Wait returns true when the process has ended, and false if ctx ends first.
 func (p Process) Wait(ctx context.Context) bool {
-	h, err := procfs.Open(p.PID())
+	h, err := proc.Open(p.PID())
 	if err != nil {
 		return ctx.Err() == nil
 	}

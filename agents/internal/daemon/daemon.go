@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
@@ -32,31 +32,31 @@ type Daemon struct {
 	// Log is where the server says why it has ended; "" if that is not known.
 	Log string
 	// Kind reports whether a process runs this server's program. Master reports whether it is a master, not a worker.
-	Kind, Master func(procfs.Process) bool
+	Kind, Master func(proc.Process) bool
 	// Match compares the configuration file on a process's command line with this server's.
-	Match func(procfs.Process) Match
+	Match func(proc.Process) Match
 }
 
 // IsNamed reports whether a process has a program's name (comm has 15 bytes).
-func IsNamed(p procfs.Process, program string) bool {
+func IsNamed(p proc.Process, program string) bool {
 	name := filepath.Base(program)
 	return p.Name == name[:min(len(name), 15)]
 }
 
 // Running returns the master process, if there is one. It scans all processes unless the pid file names it.
-func (d Daemon) Running(ctx context.Context) (procfs.Process, bool) {
+func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
 	if p, ok := d.ownPIDFileMaster(); ok {
 		return p, true
 	}
-	found := procfs.Select(d.masterFilter(ctx))
+	found := proc.Select(d.masterFilter(ctx))
 	if len(found) == 0 {
-		return procfs.Process{}, false
+		return proc.Process{}, false
 	}
 	return found[0], true
 }
 
 // ownPIDFileMaster returns the master that the pid file names, unless it belongs to another server.
-func (d Daemon) ownPIDFileMaster() (procfs.Process, bool) {
+func (d Daemon) ownPIDFileMaster() (proc.Process, bool) {
 	p, ok := d.pidFileMaster()
 	return p, ok && d.Match(p) != Foreign
 }
@@ -68,11 +68,11 @@ func (d Daemon) masterFilter(ctx context.Context) func(pid int) bool {
 	if d.PIDFile == "" {
 		minMatch = SameFile
 	}
-	master := func(p procfs.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= minMatch }
+	master := func(p proc.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= minMatch }
 	return func(pid int) bool {
-		isMaster := procfs.SessionOf(pid) == pid && procfs.Resembles(pid, d.Kind) && procfs.Is(pid, master)
+		isMaster := proc.SessionOf(pid) == pid && proc.Resembles(pid, d.Kind) && proc.Is(pid, master)
 		// Ignore servers in other namespaces (Beside), and those that another resource has started (Rival).
-		return isMaster && procfs.OutsideContainers(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
+		return isMaster && proc.OutsideContainers(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
 	}
 }
 
@@ -83,15 +83,15 @@ func (d Daemon) PID(ctx context.Context) int {
 }
 
 // pidFileMaster is the master in the pid file, of this server or another.
-func (d Daemon) pidFileMaster() (procfs.Process, bool) {
-	p, ok := procfs.Find(procfs.ReadPIDFile(d.PIDFile))
+func (d Daemon) pidFileMaster() (proc.Process, bool) {
+	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))
 	return p, ok && d.Kind(p) && d.Master(p)
 }
 
 func (d Daemon) checkPIDFile() error {
 	if p, ok := d.pidFileMaster(); ok && d.Match(p) == Foreign {
 		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",
-			d.PIDFile, procfs.Describe(p))
+			d.PIDFile, proc.Describe(p))
 	}
 	return nil
 }
@@ -99,37 +99,37 @@ func (d Daemon) checkPIDFile() error {
 // orphanFilter returns a test for workers that a dead master has left in its session, outside the scope. It returns nil
 // if there can be none.
 func (d Daemon) orphanFilter(ctx context.Context, session int) func(pid int) bool {
-	if _, reused := procfs.Find(session); reused || session == 0 {
+	if _, reused := proc.Find(session); reused || session == 0 {
 		return nil
 	}
 	scope := process.ScopeOf(ctx)
-	worker := func(p procfs.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
+	worker := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
 	return func(pid int) bool {
-		return procfs.SessionOf(pid) == session && procfs.Is(pid, worker) && !scope.Has(pid) && scope.Rival(pid) == ""
+		return proc.SessionOf(pid) == session && proc.Is(pid, worker) && !scope.Has(pid) && scope.Rival(pid) == ""
 	}
 }
 
 // leftovers lists what is left of a server without its master.
-func (d Daemon) leftovers(ctx context.Context, session int) []procfs.Process {
+func (d Daemon) leftovers(ctx context.Context, session int) []proc.Process {
 	left := process.ScopeOf(ctx).Processes()
 	if isOrphan := d.orphanFilter(ctx, session); isOrphan != nil {
-		left = append(left, procfs.Select(isOrphan)...)
+		left = append(left, proc.Select(isOrphan)...)
 	}
 	return left
 }
 
 // Monitor returns the living master. Its error has the code NotRunning if nothing at all is left of the server.
-func (d Daemon) Monitor(ctx context.Context) (procfs.Process, error) {
+func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if master, running := d.Running(ctx); running {
 		return master, nil
 	}
-	if n := len(d.leftovers(ctx, procfs.ReadPIDFile(d.PIDFile))); n > 0 {
-		return procfs.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
+	if n := len(d.leftovers(ctx, proc.ReadPIDFile(d.PIDFile))); n > 0 {
+		return proc.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
 	}
 	if err := d.checkPIDFile(); err != nil {
-		return procfs.Process{}, ocferr.With(resources.NotRunning, err)
+		return proc.Process{}, ocferr.With(resources.NotRunning, err)
 	}
-	return procfs.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
+	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
 }
 
 // Present reports whether any process of the server is running, even if its program or configuration was deleted.
@@ -147,7 +147,7 @@ const (
 // Stop sends the master the signal quit and waits for graceful, unless that is 0. It then sends TERM and KILL, and ends
 // leftover workers. It scans all processes afterwards only if the server was outside its scope.
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
-	session := procfs.ReadPIDFile(d.PIDFile)
+	session := proc.ReadPIDFile(d.PIDFile)
 	master, running := d.Running(ctx)
 	inScope := running && process.ScopeOf(ctx).Has(master.PID)
 	if running {
@@ -174,7 +174,7 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 
 // terminate sends the master ever stronger signals until it exits. The caller must check whether it has really exited.
 func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
-	h, err := procfs.Open(master)
+	h, err := proc.Open(master)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
 	}
@@ -182,9 +182,9 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 		return err
 	}
 	defer h.Close()
-	steps := []procfs.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
+	steps := []proc.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
 	if graceful > 0 {
-		steps = slices.Insert(steps, 0, procfs.Step{Signal: quit, Grace: graceful})
+		steps = slices.Insert(steps, 0, proc.Step{Signal: quit, Grace: graceful})
 	}
 	h.End(ctx, steps...)
 	return nil
@@ -193,7 +193,7 @@ func terminate(ctx context.Context, master int, quit unix.Signal, graceful time.
 // remains reports whether a master, or a worker of the session, is still running. It scans all processes once.
 func (d Daemon) remains(ctx context.Context, session int) bool {
 	isMaster, isOrphan := d.masterFilter(ctx), d.orphanFilter(ctx, session)
-	return len(procfs.Select(func(pid int) bool { return isMaster(pid) || isOrphan != nil && isOrphan(pid) })) > 0
+	return len(proc.Select(func(pid int) bool { return isMaster(pid) || isOrphan != nil && isOrphan(pid) })) > 0
 }
 
 // cleanUp ends leftover processes, and removes the pid file, whose PID could be reused.
@@ -217,7 +217,7 @@ func (d Daemon) cleanUp(ctx context.Context, session int) error {
 // Watch waits until the master exits, and returns false if ctx ends first.
 func (d Daemon) Watch(ctx context.Context) bool {
 	master, running := d.Running(ctx)
-	h, err := procfs.Open(master.PID)
+	h, err := proc.Open(master.PID)
 	if !running || err != nil {
 		return ctx.Err() == nil
 	}

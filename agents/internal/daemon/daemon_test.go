@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 func TestMatchFile(t *testing.T) {
@@ -52,8 +52,8 @@ func TestTheKernelsTable(t *testing.T) {
 	}
 	defer l.Close()
 	got := socketsFor(tcpListeners(), netip.MustParseAddrPort(l.Addr().String()))
-	if len(got) != 1 || !slices.Contains(procfs.Files(os.Getpid()), got[0]) {
-		t.Errorf("at %s listens %q; this test has %q", l.Addr(), got, procfs.Files(os.Getpid()))
+	if len(got) != 1 || !slices.Contains(proc.Files(os.Getpid()), got[0]) {
+		t.Errorf("at %s listens %q; this test has %q", l.Addr(), got, proc.Files(os.Getpid()))
 	}
 }
 

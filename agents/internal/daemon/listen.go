@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
 )
@@ -26,7 +26,7 @@ import (
 
 // Listens returns an error if a process that does not belong to master's server listens at a "tcp" or "unix" address. It returns
 // nil if nothing listens there, or if the address is on another machine.
-func Listens(ctx context.Context, master procfs.Process, network, addr string) error {
+func Listens(ctx context.Context, master proc.Process, network, addr string) error {
 	var sockets []string
 	if network == "unix" {
 		sockets = unixListeners(ctx, addr)
@@ -35,12 +35,12 @@ func Listens(ctx context.Context, master procfs.Process, network, addr string) e
 			sockets = append(sockets, socketsFor(tcpListeners(), local)...)
 		}
 	}
-	held := procfs.Files(master.PID)
+	held := proc.Files(master.PID)
 	sockets = slices.DeleteFunc(sockets, func(s string) bool { return slices.Contains(held, s) })
 	if len(sockets) == 0 || len(held) == 0 { // no foreign socket, or the master has just exited
 		return nil
 	}
-	others := slices.DeleteFunc(procfs.SocketOwners(sockets), func(p procfs.Process) bool { return p.Session == master.PID })
+	others := slices.DeleteFunc(proc.SocketOwners(sockets), func(p proc.Process) bool { return p.Session == master.PID })
 	if len(others) == 0 {
 		return nil // only old workers from before a reload
 	}
@@ -49,7 +49,7 @@ func Listens(ctx context.Context, master procfs.Process, network, addr string) e
 
 // ListenAddresses returns the TCP addresses at which a process listens, sorted.
 func ListenAddresses(pid int) (addrs []netip.AddrPort) {
-	files := procfs.Files(pid)
+	files := proc.Files(pid)
 	for _, l := range tcpListeners() {
 		if slices.Contains(files, l.name) {
 			addrs = append(addrs, l.addr)
@@ -69,7 +69,7 @@ func CanListen(master int, host, port string) error {
 	if host != "" && !ip.IsValid() { // a name
 		return nil
 	}
-	files := procfs.Files(master)
+	files := proc.Files(master)
 	for _, l := range tcpListeners() {
 		bound := l.addr.Addr()
 		wildcard := bound.Is4() == ip.Is4() && (bound.IsUnspecified() || ip.IsUnspecified())
@@ -97,7 +97,7 @@ func Listeners(port uint16) (names []string) {
 			sockets = append(sockets, l.name)
 		}
 	}
-	for _, p := range procfs.SocketOwners(sockets) {
+	for _, p := range proc.SocketOwners(sockets) {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)
@@ -106,12 +106,12 @@ func Listeners(port uint16) (names []string) {
 
 // TakenError names the process that listens at an address in a server's place.
 type TakenError struct {
-	By   procfs.Process
+	By   proc.Process
 	Addr string
 }
 
 func (e TakenError) Error() string {
-	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", procfs.Describe(e.By), e.Addr)
+	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
 }
 
 // listener is a listening TCP socket. name is "socket:[INODE]", as in /proc/PID/fd.
@@ -182,7 +182,7 @@ func unixListeners(ctx context.Context, path string) []string {
 	if len(names) < 2 {
 		return names
 	}
-	held := procfs.Files(peer(ctx, path))
+	held := proc.Files(peer(ctx, path))
 	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(held, name) })
 }
 

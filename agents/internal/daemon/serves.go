@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/sockdiag"
 )
 
@@ -29,7 +29,7 @@ func UDPSockets() map[string]netip.AddrPort {
 func AnyListens(pids []int) bool {
 	var held []string
 	for _, pid := range pids {
-		held = append(held, procfs.EarlySockets(pid)...)
+		held = append(held, proc.EarlySockets(pid)...)
 	}
 	if held == nil {
 		return false

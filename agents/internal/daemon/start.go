@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/nofollow"
 	"systole/agents/process"
@@ -24,7 +24,7 @@ import (
 // This file starts and reloads a server, and waits until it works.
 
 // Check asks a server with this master whether it works. An error with the code Degraded means that it does.
-type Check func(ctx context.Context, master procfs.Process) error
+type Check func(ctx context.Context, master proc.Process) error
 
 // Start calls launch unless the server is already running, and then waits until the check works succeeds.
 func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, works Check) error {
@@ -33,7 +33,7 @@ func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, w
 		if err := d.checkPIDFile(); err != nil {
 			return err
 		}
-		if err := d.cleanUp(ctx, procfs.ReadPIDFile(d.PIDFile)); err != nil {
+		if err := d.cleanUp(ctx, proc.ReadPIDFile(d.PIDFile)); err != nil {
 			return err
 		}
 		if err := launch(ctx); err != nil {
@@ -50,7 +50,7 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 	if err := d.Signal(ctx, sig, test); err != nil {
 		return err
 	}
-	return d.explain(d.await(ctx, func(ctx context.Context, master procfs.Process) error {
+	return d.explain(d.await(ctx, func(ctx context.Context, master proc.Process) error {
 		if now, err := os.Stat(d.PIDFile); before != nil && (err != nil || now.ModTime().Equal(before.ModTime())) {
 			return errNotReloaded
 		}
@@ -60,11 +60,11 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 
 // Renew is like Reload for a master that shows a reload only by replacing its workers, and keeps the old ones if it
 // fails. accepting reports whether a worker takes new connections.
-func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Context) error, accepting func(procfs.Process) bool) error {
+func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Context) error, accepting func(proc.Process) bool) error {
 	master := d.PID(ctx)
-	workers := func() []procfs.Process {
-		isOther := func(p procfs.Process) bool { return p.Parent != master || !accepting(p) }
-		return slices.DeleteFunc(procfs.Living(procfs.Family(master)), isOther)
+	workers := func() []proc.Process {
+		isOther := func(p proc.Process) bool { return p.Parent != master || !accepting(p) }
+		return slices.DeleteFunc(proc.Living(proc.Family(master)), isOther)
 	}
 	logOffset := d.logSize()
 	before := workers()
@@ -73,7 +73,7 @@ func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Co
 	}
 	return d.explain(retry.Until(ctx, pollInterval, func(context.Context) error {
 		now := workers()
-		if len(now) > 0 && !slices.ContainsFunc(now, func(p procfs.Process) bool { return slices.Contains(before, p) }) {
+		if len(now) > 0 && !slices.ContainsFunc(now, func(p proc.Process) bool { return slices.Contains(before, p) }) {
 			return nil
 		}
 		if strings.Contains(d.loggedSince(logOffset), "[emerg]") {
@@ -91,7 +91,7 @@ func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.C
 	if !running {
 		return ocferr.Errorf(resources.NotRunning, "%s is not running: nothing to reload", d.Name)
 	}
-	h, err := procfs.Open(master.PID)
+	h, err := proc.Open(master.PID)
 	if err != nil {
 		return fmt.Errorf("cannot reload %s: %w", d.Name, err)
 	}
@@ -141,13 +141,13 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 }
 
 func (d Daemon) anyProcess(ctx context.Context) bool {
-	ours := func(p procfs.Process) bool {
-		return d.Kind(p) && d.Match(p) >= SameFile && procfs.OutsideContainers(p.PID)
+	ours := func(p proc.Process) bool {
+		return d.Kind(p) && d.Match(p) >= SameFile && proc.OutsideContainers(p.PID)
 	}
 	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
 		return true
 	}
-	return slices.ContainsFunc(procfs.Select(func(pid int) bool { return procfs.Resembles(pid, d.Kind) }), ours)
+	return slices.ContainsFunc(proc.Select(func(pid int) bool { return proc.Resembles(pid, d.Kind) }), ours)
 }
 
 func (d Daemon) logSize() int64 {

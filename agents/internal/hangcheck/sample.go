@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file reads what a server's processes are doing. Nothing that it reads can block on the server or on its storage.
@@ -110,8 +110,8 @@ func (s *sampler) processes() (pids []int) {
 		return pids
 	}
 	listeners := readListeners()
-	listensOnLowFD := func(pid int) bool { return len(listeners.listeners(inodes(procfs.EarlySockets(pid)))) > 0 }
-	listensOnAnyFD := func(pid int) bool { return len(listeners.listeners(inodes(procfs.Files(pid)))) > 0 }
+	listensOnLowFD := func(pid int) bool { return len(listeners.listeners(inodes(proc.EarlySockets(pid)))) > 0 }
+	listensOnAnyFD := func(pid int) bool { return len(listeners.listeners(inodes(proc.Files(pid)))) > 0 }
 	if slices.ContainsFunc(pids, listensOnLowFD) || slices.ContainsFunc(pids, listensOnAnyFD) {
 		return pids
 	}
@@ -124,16 +124,16 @@ func (s *sampler) processes() (pids []int) {
 }
 
 // holders returns the processes that hold some sockets. It remembers their units, to avoid another scan of all processes.
-func (s *sampler) holders(sockets []string) []procfs.Process {
-	units, _ := procfs.Systemd()
+func (s *sampler) holders(sockets []string) []proc.Process {
+	units, _ := proc.Systemd()
 	isWanted := func(held string) bool { return slices.Contains(sockets, held) }
 	members := slices.DeleteFunc(units.Members(s.units...), func(pid int) bool {
-		return !slices.ContainsFunc(procfs.EarlySockets(pid), isWanted)
+		return !slices.ContainsFunc(proc.EarlySockets(pid), isWanted)
 	})
 	if len(members) > 0 {
-		return procfs.Living(members)
+		return proc.Living(members)
 	}
-	found := procfs.SocketOwners(sockets)
+	found := proc.SocketOwners(sockets)
 	s.units = nil
 	for _, p := range found {
 		if p.PID != 1 {
@@ -148,7 +148,7 @@ func (r socketSnapshot) isOutdated(awake []int) bool {
 		return true
 	}
 	hasRun := func(pid int) bool {
-		ran, known := procfs.RunTime(pid)
+		ran, known := proc.RunTime(pid)
 		return !known || ran != r.ran[pid]
 	}
 	return time.Now().After(r.due) && slices.ContainsFunc(awake, hasRun)
@@ -159,11 +159,11 @@ func takeSnapshot(awake, all []int) socketSnapshot {
 	began := processorTime()
 	r := socketSnapshot{held: socketsByPID{}, ran: map[int]time.Duration{}}
 	for _, pid := range all {
-		r.ran[pid], _ = procfs.RunTime(pid)
+		r.ran[pid], _ = proc.RunTime(pid)
 		if slices.Contains(awake, pid) {
-			r.held[pid] = inodes(procfs.Files(pid))
+			r.held[pid] = inodes(proc.Files(pid))
 		} else {
-			r.held[pid] = inodes(procfs.EarlySockets(pid))
+			r.held[pid] = inodes(proc.EarlySockets(pid))
 		}
 	}
 	r.table = readSockets(slices.Concat(slices.Collect(maps.Values(r.held))...))
@@ -190,7 +190,7 @@ func (r socketSnapshot) describe(threads map[int][]thread) sample {
 			case sock.listens:
 				now.queue = now.queue || sock.queue
 				if now.program == "" {
-					now.program = procfs.Name(pid)
+					now.program = proc.Name(pid)
 				}
 			case r.table.own[sock.local]:
 				p.clients = append(p.clients, sock)
@@ -217,7 +217,7 @@ func inodes(files []string) (all []uint32) {
 }
 
 func threadsOf(pid int) (threads []thread) {
-	for _, id := range procfs.Threads(pid) {
+	for _, id := range proc.Threads(pid) {
 		dir := fmt.Sprintf("/proc/%d/task/%d", pid, id)
 		stat, _ := os.ReadFile(dir + "/stat")
 		wchan, _ := os.ReadFile(dir + "/wchan")

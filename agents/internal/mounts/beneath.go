@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // Beneath reports whether a process has its working directory or an open file among the files that a mount on dir
@@ -33,7 +33,7 @@ func (t Table) Beneath(pid int, dir string) bool {
 		}
 		return known && found && !Under(m.Point, dir)
 	}
-	for _, fd := range procfs.Descriptors(pid, maxFiles) {
+	for _, fd := range proc.Descriptors(pid, maxFiles) {
 		if within(fmt.Sprint(process, "/fd/", fd)) && onMountAbove(fmt.Sprint(process, "/fdinfo/", fd)) {
 			return true
 		}

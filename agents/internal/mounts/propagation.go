@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // This file predicts what an unmount does to other mount namespaces (mount_namespaces(7), "Shared subtrees").
@@ -19,13 +19,13 @@ type Namespace struct {
 	table Table
 }
 
-var namespaceOf procfs.Memo[string]
+var namespaceOf proc.Memo[string]
 
 // otherNamespaces returns the mount namespaces, other than this process's, that have a process.
 func otherNamespaces() (all []*Namespace) {
 	own, _ := os.Readlink("/proc/self/ns/mnt")
 	byName := map[string]*Namespace{}
-	for pid := range procfs.All() {
+	for pid := range proc.All() {
 		name, _ := namespaceOf.Of(pid, func() (string, bool) {
 			name, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid))
 			return name, err == nil

@@ -12,12 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 )
 
 // User is a process in the way of an unmount.
 type User struct {
-	procfs.Process
+	proc.Process
 	How string // "its working directory", "an open file"...
 }
 
@@ -36,7 +36,7 @@ const maxCommand = 60
 // files. The same path in a hidden mount, or in another namespace's own file system, does not count. It reads all
 // descriptors and mappings of the machine.
 func Users(dir string) []User {
-	users, _ := scopeOf(dir).users(context.Background(), dir, new(procfs.Memo[string])) // it is never cancelled
+	users, _ := scopeOf(dir).users(context.Background(), dir, new(proc.Memo[string])) // it is never cancelled
 	return users
 }
 
@@ -44,16 +44,16 @@ func Users(dir string) []User {
 // overlooks one whose mount was moved there, or that shares its descriptors with another process. Its error is that of
 // ctx.
 func LikelyUsers(ctx context.Context, dir string) ([]User, error) {
-	known, _ := uses.LoadOrStore(dir, new(procfs.Memo[string]))
-	return scopeOf(dir).users(ctx, dir, known.(*procfs.Memo[string]))
+	known, _ := uses.LoadOrStore(dir, new(proc.Memo[string]))
+	return scopeOf(dir).users(ctx, dir, known.(*proc.Memo[string]))
 }
 
-// uses maps each directory to the *procfs.Memo with which LikelyUsers skips idle processes.
+// uses maps each directory to the *proc.Memo with which LikelyUsers skips idle processes.
 var uses sync.Map
 
-func (s scope) users(ctx context.Context, dir string, known *procfs.Memo[string]) (users []User, _ error) {
+func (s scope) users(ctx context.Context, dir string, known *proc.Memo[string]) (users []User, _ error) {
 	sockets := boundSockets(dir)
-	for pid := range procfs.All() {
+	for pid := range proc.All() {
 		if ctx.Err() != nil {
 			return users, fmt.Errorf("cannot list the processes that use %s: %w", dir, ctx.Err())
 		}
@@ -64,7 +64,7 @@ func (s scope) users(ctx context.Context, dir string, known *procfs.Memo[string]
 		if how == "" {
 			continue
 		}
-		if p, ok := procfs.Find(pid); ok {
+		if p, ok := proc.Find(pid); ok {
 			users = append(users, User{p, how})
 		}
 	}
@@ -189,9 +189,9 @@ func boundSockets(dir string) map[string]bool {
 }
 
 // InOtherNamespaces returns one process from each other mount namespace in which the file system dev is mounted.
-func InOtherNamespaces(dev string) (in []procfs.Process) {
+func InOtherNamespaces(dev string) (in []proc.Process) {
 	for _, ns := range otherNamespaces() {
-		if p, ok := procfs.Find(ns.PIDs[0]); ok && len(ns.table.Of(dev)) > 0 {
+		if p, ok := proc.Find(ns.PIDs[0]); ok && len(ns.table.Of(dev)) > 0 {
 			in = append(in, p)
 		}
 	}

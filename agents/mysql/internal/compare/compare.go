@@ -18,7 +18,7 @@ import (
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -31,7 +31,7 @@ type Comparer struct {
 	Server  *mysqld.Server // the local server, whose dialect must be known
 	Attrs   attrs.Store    // says who is the primary, and where replicas run
 	Peers   *peer.Group    // only for positions: the replication account cannot read tables
-	Daemons peerapi.Client // asks the replicas' agents for their checksums
+	Daemons rpc.Client     // asks the replicas' agents for their checksums
 	Log     *slog.Logger
 }
 
@@ -118,7 +118,7 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 	if _, err := c.Attrs.RequirePrimary(ctx); err != nil || !proven {
 		return err
 	}
-	_, err = peerapi.Ask[struct{}](ctx, c.Daemons, c.replica, peerapi.Request{Task: peerapi.TaskVerdict, Different: different})
+	_, err = rpc.Ask[struct{}](ctx, c.Daemons, c.replica, rpc.Request{Task: rpc.TaskVerdict, Different: different})
 	return err
 }
 
@@ -132,14 +132,14 @@ func verdictOf(found Comparison) (different []string, proven bool) {
 }
 
 func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
-	theirs, err := peerapi.Ask[[]peerapi.TableName](ctx, c.Daemons, c.replica, peerapi.Request{Task: peerapi.TaskTables})
+	theirs, err := rpc.Ask[[]rpc.TableName](ctx, c.Daemons, c.replica, rpc.Request{Task: rpc.TaskTables})
 	if err != nil {
 		return nil, err
 	}
 	tables, err := c.primaryConn.UserTables(ctx)
-	ours := map[peerapi.TableName]bool{}
+	ours := map[rpc.TableName]bool{}
 	for _, t := range tables {
-		ours[peerapi.TableName{Schema: t.Schema, Name: t.Name}] = true
+		ours[rpc.TableName{Schema: t.Schema, Name: t.Name}] = true
 	}
 	for _, name := range theirs {
 		if !ours[name] {
@@ -238,7 +238,7 @@ func (c comparison) pinBoth(ctx context.Context, t session.Table, reader *sessio
 		return nil, nil, err
 	}
 	answer, err := c.Daemons.Stream(ctx, c.replica,
-		peerapi.Request{Task: peerapi.TaskChecksum, Table: peerapi.TableName{Schema: t.Schema, Name: t.Name}})
+		rpc.Request{Task: rpc.TaskChecksum, Table: rpc.TableName{Schema: t.Schema, Name: t.Name}})
 	return own, answer, err
 }
 
@@ -252,7 +252,7 @@ func holdWrites(ctx context.Context, c *session.Session, t session.Table) error 
 }
 
 // SendChecksum is the replica's side. It writes an empty line once it has its snapshot, and then the table's checksum.
-func (m *Comparer) SendChecksum(ctx context.Context, name peerapi.TableName, w io.Writer) error {
+func (m *Comparer) SendChecksum(ctx context.Context, name rpc.TableName, w io.Writer) error {
 	c := m.Server.Connect()
 	defer c.Close()
 	t := session.Table{Schema: name.Schema, Name: name.Name}
@@ -263,16 +263,16 @@ func (m *Comparer) SendChecksum(ctx context.Context, name peerapi.TableName, w i
 	if _, err := fmt.Fprintln(w); err != nil {
 		return err
 	}
-	return peerapi.Reply(ctx, w, sum)
+	return rpc.Reply(ctx, w, sum)
 }
 
 // TableNames lists this server's tables for the primary.
-func (m *Comparer) TableNames(ctx context.Context) (names []peerapi.TableName, err error) {
+func (m *Comparer) TableNames(ctx context.Context) (names []rpc.TableName, err error) {
 	c := m.Server.Connect()
 	defer c.Close()
 	tables, err := c.UserTables(ctx)
 	for _, t := range tables {
-		names = append(names, peerapi.TableName{Schema: t.Schema, Name: t.Name})
+		names = append(names, rpc.TableName{Schema: t.Schema, Name: t.Name})
 	}
 	return names, err
 }

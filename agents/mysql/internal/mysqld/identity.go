@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/session"
@@ -27,35 +27,35 @@ import (
 
 // Process finds the server's process by the pid file, or else by its options or its working directory. The second way
 // finds a server in crash recovery, which has no pid file yet but must not count as stopped.
-func (s Server) Process() (procfs.Process, bool) {
+func (s Server) Process() (proc.Process, bool) {
 	if p, ok := s.fromPIDFile(); ok && s.usesDataDir(p) {
 		return p, true
 	}
-	servers := procfs.Select(func(pid int) bool { return s.isServer(procfs.Process{Name: procfs.Name(pid)}) })
+	servers := proc.Select(func(pid int) bool { return s.isServer(proc.Process{Name: proc.Name(pid)}) })
 	for _, p := range servers {
 		startedAsConfigured := HasOption(p, "pid-file", s.PIDFile) && s.usesDataDir(p)
 		if startedAsConfigured || s.provablyInDataDir(p) {
 			return p, true
 		}
 	}
-	return procfs.Process{}, false
+	return proc.Process{}, false
 }
 
 // fromPIDFile returns the database server that the pid file names. It may be a foreign one.
-func (s Server) fromPIDFile() (procfs.Process, bool) {
-	p, ok := procfs.Find(procfs.ReadPIDFile(s.PIDFile))
+func (s Server) fromPIDFile() (proc.Process, bool) {
+	p, ok := proc.Find(proc.ReadPIDFile(s.PIDFile))
 	return p, ok && s.isServer(p)
 }
 
 // isServer reports whether p is a database server, and not another program that got its pid after a crash.
-func (s Server) isServer(p procfs.Process) bool {
+func (s Server) isServer(p proc.Process) bool {
 	base := filepath.Base(s.Program)
 	return slices.Contains([]string{base[:min(len(base), 15)], "mariadbd", "mysqld"}, p.Name) // the kernel keeps 15 bytes of a name
 }
 
 // usesDataDir reports whether p was started with the configured --datadir (even if that was unmounted since), or has it as its
 // working directory. If that cannot be determined it returns true, so that our own server is never taken for a foreign one.
-func (s Server) usesDataDir(p procfs.Process) bool {
+func (s Server) usesDataDir(p proc.Process) bool {
 	switch {
 	case HasOption(p, "datadir", s.DataDir):
 		return !disk.Exists(inProc(p, "root")) || disk.Same(inProc(p, "root"), "/") // a container has another root
@@ -75,7 +75,7 @@ func (s Server) usesDataDir(p procfs.Process) bool {
 
 // provablyInDataDir is the strict form of usesDataDir: it returns false unless there is proof. The option --datadir is proof only
 // if p has the same mounts as the agent, because in a container the same path leads to other data.
-func (s Server) provablyInDataDir(p procfs.Process) bool {
+func (s Server) provablyInDataDir(p proc.Process) bool {
 	if strings.Contains(p.Command+" ", " --help ") { // "mysqld --help" enters the data directory, but is no server
 		return false
 	}
@@ -88,10 +88,10 @@ func (s Server) provablyInDataDir(p procfs.Process) bool {
 }
 
 // checkPaths fails if p, which uses the data directory, was started with another pid file or socket.
-func (s Server) checkPaths(p procfs.Process) error {
+func (s Server) checkPaths(p proc.Process) error {
 	const text = "%w: process %d is using the data directory %s but not the configured %s %s; stop that process, and disable the unit that starts it"
 	switch {
-	case !HasOption(p, "pid-file", s.PIDFile) && procfs.ReadPIDFile(s.PIDFile) != p.PID:
+	case !HasOption(p, "pid-file", s.PIDFile) && proc.ReadPIDFile(s.PIDFile) != p.PID:
 		return fmt.Errorf(text, errWrongServer, p.PID, s.DataDir, "pid file", s.PIDFile)
 	case !HasOption(p, "socket", s.Socket) && !Listens(s.Socket):
 		return fmt.Errorf(text, errWrongServer, p.PID, s.DataDir, "socket", s.Socket)
@@ -100,11 +100,11 @@ func (s Server) checkPaths(p procfs.Process) error {
 }
 
 // HasOption reports whether a process was started with --option=value.
-func HasOption(p procfs.Process, option, value string) bool {
+func HasOption(p proc.Process, option, value string) bool {
 	return strings.Contains(p.Command+" ", " --"+option+"="+value+" ")
 }
 
-func inProc(p procfs.Process, name string) string { return fmt.Sprintf("/proc/%d/%s", p.PID, name) }
+func inProc(p proc.Process, name string) string { return fmt.Sprintf("/proc/%d/%s", p.PID, name) }
 
 // checkForeignServer fails if another program has the pid file or the socket. Call it only while the server is stopped.
 func (s Server) checkForeignServer() error {
@@ -137,7 +137,7 @@ var defaultConfigs = []string{"/etc/my.cnf", "/etc/mysql/my.cnf"}
 
 // Identify queries the server through its socket, and returns its dialect. It fails unless the server that answers is
 // the process p, with the configured data directory and option file.
-func (s Server) Identify(ctx context.Context, p procfs.Process) (dialect.Dialect, error) {
+func (s Server) Identify(ctx context.Context, p proc.Process) (dialect.Dialect, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.AnswerWithin, timing.QueryTimeout))
 	defer cancel()
 	c := s.Connect()

@@ -20,7 +20,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/startprogress"
 	"systole/agents/mysql/internal/dialect"
@@ -59,7 +59,7 @@ func (s Server) Start(ctx context.Context) error {
 		if err != nil {
 			return ocferr.With(resources.ErrInstalled, err)
 		}
-		if p, running = procfs.Find(pid); !running {
+		if p, running = proc.Find(pid); !running {
 			return s.ExitError(from)
 		}
 		defer func(pid int) { // do not leave behind a server that did not answer in time
@@ -126,8 +126,8 @@ func (s Server) prepare(ctx context.Context) error {
 }
 
 // await waits until the server answers. It fails if the process exits or ctx is done.
-func (s Server) await(ctx context.Context, p procfs.Process, from Output) error {
-	h, err := procfs.Open(p.PID)
+func (s Server) await(ctx context.Context, p proc.Process, from Output) error {
+	h, err := proc.Open(p.PID)
 	if err != nil {
 		return s.ExitError(from)
 	}
@@ -138,7 +138,7 @@ func (s Server) await(ctx context.Context, p procfs.Process, from Output) error 
 	defer stopWatching()
 	alive, detached := s.detachable(alive)
 	err = retry.Until(alive, timing.PollInterval, func(ctx context.Context) error {
-		p, _ := procfs.Find(p.PID) // read it again: a new process shows its options only after a while
+		p, _ := proc.Find(p.PID) // read it again: a new process shows its options only after a while
 		switch _, err := s.Identify(ctx, p); {
 		case err == nil, session.IsTooManyConnections(err) && s.CloneArgs == nil: // a single server with all connections taken is up
 			return nil
@@ -267,7 +267,7 @@ func (s Server) Stop(ctx context.Context, grace time.Duration) error {
 // removePIDFiles removes the pid file and MySQL's socket lock file, unless they name a running server.
 func (s Server) removePIDFiles() error {
 	for _, file := range []string{s.PIDFile, s.Socket + ".lock"} {
-		if p, ok := procfs.Find(procfs.ReadPIDFile(file)); ok && s.isServer(p) {
+		if p, ok := proc.Find(proc.ReadPIDFile(file)); ok && s.isServer(p) {
 			continue
 		}
 		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -279,7 +279,7 @@ func (s Server) removePIDFiles() error {
 
 // Terminate ends one process, and kills it when grace is over.
 func (s Server) Terminate(ctx context.Context, pid int, grace time.Duration) error {
-	h, err := procfs.Open(pid)
+	h, err := proc.Open(pid)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
 	}
@@ -287,9 +287,9 @@ func (s Server) Terminate(ctx context.Context, pid int, grace time.Duration) err
 		return err
 	}
 	defer h.Close()
-	steps := []procfs.Step{{Signal: unix.SIGKILL, Grace: timing.KillGrace}}
+	steps := []proc.Step{{Signal: unix.SIGKILL, Grace: timing.KillGrace}}
 	if grace > 0 {
-		steps = slices.Insert(steps, 0, procfs.Step{Signal: unix.SIGTERM, Grace: grace})
+		steps = slices.Insert(steps, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
 	}
 	if !h.End(ctx, steps...) {
 		return fmt.Errorf("the server process %d did not exit", pid)
@@ -314,7 +314,7 @@ func (s Server) removeStaleSocket() {
 var ErrDetached = errors.New("the server is still starting")
 
 // WhileAlive returns a context that also ends when the process h exits. The caller must call release.
-func WhileAlive(ctx context.Context, h *procfs.Handle) (_ context.Context, release func()) {
+func WhileAlive(ctx context.Context, h *proc.Handle) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {

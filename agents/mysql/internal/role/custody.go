@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -56,7 +56,7 @@ func (o *Operation) downgradeToAcking(ctx context.Context) error {
 	return o.attrs.WriteNote(ctx, own)
 }
 
-// confirmIntact answers [peerapi.TaskVouch]: it reports whether this replica is StateIn and still has its backlog. A
+// confirmIntact answers [rpc.TaskVouch]: it reports whether this replica is StateIn and still has its backlog. A
 // monitor may run meanwhile, so it reads in the reverse order of checkCustody's writes.
 func (o *Operation) confirmIntact(ctx context.Context) (bool, error) {
 	c := o.server.Connect()
@@ -92,7 +92,7 @@ func (o *Operation) peerIsIntact(ctx context.Context, node string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
-	intact, err := peerapi.Ask[bool](ctx, o.daemons, node, peerapi.Request{Task: peerapi.TaskVouch})
+	intact, err := rpc.Ask[bool](ctx, o.daemons, node, rpc.Request{Task: rpc.TaskVouch})
 	if err != nil {
 		o.log.Info("cannot ask a replica whether it still has all that it acknowledged", "peer", node, "err", err)
 	}

@@ -12,8 +12,8 @@ import (
 	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
-	"systole/agents/mysql/internal/peerapi"
 	"systole/agents/mysql/internal/primary"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -50,7 +50,7 @@ type Config struct {
 // Daemon has the services of the daemon, which outlive an operation. All fields are required.
 type Daemon struct {
 	// Open reaches the agents of other nodes.
-	Open peerapi.Opener
+	Open rpc.Opener
 	// Manages reports whether the cluster may change an instance on this node.
 	Manages func(instance string) bool
 	// RideOut returns the cluster option ride-out: for how long a network outage is tolerated.
@@ -71,7 +71,7 @@ type Operation struct {
 	attrs    attrs.Store          // the node attributes, with each node's replication record (its "note")
 	files    runFiles             // what earlier operations have observed about this server
 	peers    *peer.Group          // queries the clone's servers through SQL
-	daemons  peerapi.Client       // queries the agents of other nodes; only if cfg.Daemon is set
+	daemons  rpc.Client           // queries the agents of other nodes; only if cfg.Daemon is set
 	primary  *primary.Primary     // monitors the server while it is the primary
 	seeder   *seed.Seeder         // replaces the data with a copy of the primary's
 	comparer *compare.Comparer    // compares tables with those of other instances
@@ -88,7 +88,7 @@ func New(s mysqld.Server, cfg Config) *Operation {
 	node, log := cfg.Op.Node, cfg.Log
 	o := &Operation{cfg: cfg, op: cfg.Op, log: log, server: &s, files: runFiles{&s}}
 	o.attrs = attrs.New(cfg.Cluster, cfg.Op, cfg.ReaderAttribute)
-	o.daemons = peerapi.Client{Open: daemon.Open, Resource: o.attrs.Resource()}
+	o.daemons = rpc.Client{Open: daemon.Open, Resource: o.attrs.Resource()}
 	o.peers = &peer.Group{
 		Node: node, Server: &s, Attrs: o.attrs, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS, Log: log,
 	}

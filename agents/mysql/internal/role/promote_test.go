@@ -12,7 +12,7 @@ import (
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/mysqld"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 )
 
 func TestPostponedPromotion(t *testing.T) {
@@ -64,7 +64,7 @@ func TestOtherMembersMustVouch(t *testing.T) {
 		{"its daemon does not answer", "", errors.New("no route"), lineage.StateAcking},
 		{"release 1.1.0 has to be trusted", "", errors.ErrUnsupported, lineage.StateIn},
 	} {
-		open := func(context.Context, string, peerapi.Request) (io.ReadCloser, error) {
+		open := func(context.Context, string, rpc.Request) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(c.answer)), c.err
 		}
 		notes := notesOf(t, primaryWithB+",c:5", replicaIn, "replica term=2 nonce=x gen=5 state=in")

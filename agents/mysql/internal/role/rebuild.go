@@ -86,7 +86,7 @@ func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string)
 	return ocferr.Errorf(resources.Degraded, "this instance is being seeded (%v)", now)
 }
 
-// planRebuild answers [peerapi.TaskPlan]: it checks that a rebuild is possible, and names the source.
+// planRebuild answers [rpc.TaskPlan]: it checks that a rebuild is possible, and names the source.
 func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	if !o.managed() {
 		return seed.Seeding{}, fmt.Errorf("%s is unmanaged or in maintenance mode; end that first", o.attrs.String())
@@ -95,7 +95,7 @@ func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	return seed.Seeding{From: primary}, err
 }
 
-// rebuild answers [peerapi.TaskRebuild]: it begins to fetch a copy, unless a complete one is waiting.
+// rebuild answers [rpc.TaskRebuild]: it begins to fetch a copy, unless a complete one is waiting.
 func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	plan, err := o.planRebuild(ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	return o.rebuildProgress(ctx)
 }
 
-// rebuildProgress answers [peerapi.TaskProgress]. A rebuild is done when the replica could take over again.
+// rebuildProgress answers [rpc.TaskProgress]. A rebuild is done when the replica could take over again.
 func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	now := o.seeder.Outcome()
 	if now.Stage != seed.StageInstalled || o.Starting() {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/agents/internal/procfs"
+	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
@@ -54,7 +54,7 @@ func (s sample) joining(node string, before sample) bool {
 const samplesWithNotes = 20
 
 // AwaitChange returns when a monitor is needed or ctx is done. A server that does not answer is left to the regular monitor.
-func (o *Operation) AwaitChange(ctx context.Context, p procfs.Process) {
+func (o *Operation) AwaitChange(ctx context.Context, p proc.Process) {
 	err := retry.Until(ctx, timing.SampleInterval, func(ctx context.Context) (err error) {
 		o.server.Dialect, err = o.server.Identify(ctx, p)
 		return err

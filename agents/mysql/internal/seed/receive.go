@@ -19,7 +19,7 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 )
@@ -75,7 +75,7 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set optionfile.Se
 	if err != nil {
 		return o, err
 	}
-	if o, err = peerapi.Ask[Offer](ctx, s.Daemons, from, peerapi.Request{Task: peerapi.TaskOffer}); err != nil {
+	if o, err = rpc.Ask[Offer](ctx, s.Daemons, from, rpc.Request{Task: rpc.TaskOffer}); err != nil {
 		return o, err
 	}
 	if o.Series != series {
@@ -112,7 +112,7 @@ func (s *Seeder) checkRoom(set optionfile.Settings, size int64) (err error) {
 }
 
 func (s *Seeder) download(ctx context.Context, from, dir string, owner disk.Owner, report reporter) error {
-	stream, err := s.Daemons.Stream(ctx, from, peerapi.Request{Task: peerapi.TaskCopy})
+	stream, err := s.Daemons.Stream(ctx, from, rpc.Request{Task: rpc.TaskCopy})
 	if err != nil {
 		return err
 	}

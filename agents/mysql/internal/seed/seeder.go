@@ -12,7 +12,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/mysqld"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
 )
@@ -24,7 +24,7 @@ type Seeder struct {
 	Resource string         // the key of this instance's job in Jobs
 	Server   *mysqld.Server // has the data that is copied or replaced; it is never started or stopped here
 	Jobs     *Jobs          // the daemon's background fetches; nil outside a daemon, where no copy can be fetched
-	Daemons  peerapi.Client // sends requests to the agent on the primary's node
+	Daemons  rpc.Client     // sends requests to the agent on the primary's node
 	Log      *slog.Logger
 }
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/peerapi"
+	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -68,13 +68,13 @@ func (s *Seeder) isBrokenOn(ctx context.Context, primary func(context.Context) (
 	if err != nil || s.Daemons.Open == nil {
 		return false
 	}
-	q := peerapi.Request{Task: peerapi.TaskReadable, Table: peerapi.TableName{Schema: t.Schema, Name: t.Name}}
-	readable, err := peerapi.Ask[bool](ctx, s.Daemons, node, q)
+	q := rpc.Request{Task: rpc.TaskReadable, Table: rpc.TableName{Schema: t.Schema, Name: t.Name}}
+	readable, err := rpc.Ask[bool](ctx, s.Daemons, node, q)
 	return err == nil && !readable
 }
 
-// IsReadable reports whether this server can read a table. It answers [peerapi.TaskReadable].
-func (s *Seeder) IsReadable(ctx context.Context, t peerapi.TableName) (bool, error) {
+// IsReadable reports whether this server can read a table. It answers [rpc.TaskReadable].
+func (s *Seeder) IsReadable(ctx context.Context, t rpc.TableName) (bool, error) {
 	c := s.Server.Connect()
 	defer c.Close()
 	if err := c.Exec(ctx, "DO 1"); err != nil { // a failed login says nothing about the table

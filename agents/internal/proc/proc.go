@@ -1,6 +1,6 @@
-// Package procfs inspects processes through /proc and cgroups: it finds those of a service, checks pid files, and signals
+// Package proc inspects processes through /proc and cgroups: it finds those of a service, checks pid files, and signals
 // processes and waits for them. See DESIGN.md.
-package procfs
+package proc
 
 import (
 	"bytes"

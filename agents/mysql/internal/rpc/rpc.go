@@ -1,4 +1,4 @@
-package peerapi
+package rpc
 
 import (
 	"context"
