@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/rpc"
@@ -70,7 +70,7 @@ func runTask[T any](ctx context.Context, m *machine, task Task) (answer T, err e
 // peers has the machine's parameters for replication.
 func (m *machine) peers() *peer.Group {
 	cfg := m.agent.config(m.operation())
-	return &peer.Group{Server: &mysqld.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
+	return &peer.Group{Server: &dbserver.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
 }
 
 func (m *machine) holds(p Position) bool {
@@ -240,7 +240,7 @@ func TestPasswordsChange(t *testing.T) {
 		a.do(resources.ActionStart, resources.OK)
 		c.level(b, a)
 
-		os.Remove(filepath.Join(b.params["datadir"], mysqld.LoginFile))
+		os.Remove(filepath.Join(b.params["datadir"], dbserver.LoginFile))
 		b.says(resources.ActionMonitor, resources.DegradedPromoted, "test_passwd")
 		b.but("test_passwd", "new").do(resources.ActionMonitor, resources.RunningPromoted)
 		b.do(resources.ActionMonitor, resources.RunningPromoted)

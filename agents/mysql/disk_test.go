@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/nstest"
-	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/resources"
 )
 
@@ -39,7 +39,7 @@ func TestFullDiskIsReported(t *testing.T) {
 	m.says(resources.ActionMonitor, resources.Degraded, "is full")
 	m.probe(resources.OK)
 	monitor := resources.Op{Action: resources.ActionMonitor, Interval: m.op.Interval}
-	if res := (mysqld.Server{DataDir: disk}).WithDiskSpace(monitor, resources.Result{Code: resources.RunningPromoted}); res.Code != resources.DegradedPromoted {
+	if res := (dbserver.Server{DataDir: disk}).WithDiskSpace(monitor, resources.Result{Code: resources.RunningPromoted}); res.Code != resources.DegradedPromoted {
 		t.Errorf("a primary on a full disk reports %+v", res)
 	}
 	m.hang()

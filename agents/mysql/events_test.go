@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/scheduledevents"
 	"systole/resources"
 )
 
@@ -115,7 +115,7 @@ func testAlteredEvents(t *testing.T) {
 	a.eventsAre("ENABLED,DISABLED,PARKED")
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "`shop`.`three` does not run")
 
-	a.exec("DROP TABLE " + binlogevent.Table) // as under a release that kept no record
+	a.exec("DROP TABLE " + scheduledevents.Table) // as under a release that kept no record
 	a.kill()
 	a.do(resources.ActionStart, resources.OK)
 	a.do(resources.ActionPromote, resources.OK)
@@ -179,11 +179,11 @@ func TestDueEventsStayParked(t *testing.T) {
 			}
 		}
 		awaitClock(985, 1000)
-		if err := binlogevent.Park(t.Context(), s); err != nil {
+		if err := scheduledevents.Park(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
 		awaitClock(300, 900)
-		if left, err := binlogevent.WithStatus(t.Context(), s, binlogevent.Enabled); err != nil || len(left) > 0 {
+		if left, err := scheduledevents.WithStatus(t.Context(), s, scheduledevents.Enabled); err != nil || len(left) > 0 {
 			t.Errorf("round %d leaves these enabled: %v, %v", round, left, err)
 		}
 	}

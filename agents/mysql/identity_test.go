@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/resources"
 )
 
@@ -73,7 +73,7 @@ func TestSocketOfAnotherIsNotWoken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !mysqld.Listens(path) {
+	if !dbserver.Listens(path) {
 		t.Error("it was not noticed")
 	}
 	l.SetDeadline(time.Now().Add(10 * time.Millisecond))
@@ -81,7 +81,7 @@ func TestSocketOfAnotherIsNotWoken(t *testing.T) {
 		t.Error("a connection was made")
 	}
 	l.SetUnlinkOnClose(false)
-	if l.Close(); mysqld.Listens(path) {
+	if l.Close(); dbserver.Listens(path) {
 		t.Error("a stale file counts")
 	}
 }

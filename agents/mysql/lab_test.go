@@ -21,9 +21,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -148,11 +148,11 @@ func productOf(t *testing.T) (*product, string) {
 		t.Skip("it starts real servers: make suites runs it")
 	}
 	if !strings.Contains(t.Name(), "MySQL") {
-		i := slices.IndexFunc(mysqld.Programs[:2], disk.Exists)
+		i := slices.IndexFunc(dbserver.Programs[:2], disk.Exists)
 		if i < 0 {
 			t.Skip("needs mariadb-server")
 		}
-		return products[dialect.MariaDB], mysqld.Programs[i]
+		return products[dialect.MariaDB], dbserver.Programs[i]
 	}
 	long(t)
 	prefix := os.Getenv("SYSTOLE_MYSQL")

@@ -18,8 +18,8 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/inspect"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
@@ -64,12 +64,12 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return a.operation(s, op).WithEvents(ctx, s.WithDiskSpace(op, res))
 }
 
-func (a Agent) execute(ctx context.Context, s mysqld.Server, op resources.Op) resources.Result {
+func (a Agent) execute(ctx context.Context, s dbserver.Server, op resources.Op) resources.Result {
 	s.Diagnosis = a.diagnosis(s, op)
 	if s.Diagnosis.Hung() {
 		s.AnswerWithin = hangcheck.Grace
 	}
-	if mysqld.Promotable(op) {
+	if dbserver.Promotable(op) {
 		return a.operation(s, op).Execute(ctx)
 	}
 	var err error
@@ -90,7 +90,7 @@ func (a Agent) execute(ctx context.Context, s mysqld.Server, op resources.Op) re
 }
 
 // diagnosis returns the checker that tells a busy server from a hung one.
-func (a Agent) diagnosis(s mysqld.Server, op resources.Op) hangcheck.Server {
+func (a Agent) diagnosis(s dbserver.Server, op resources.Op) hangcheck.Server {
 	process := sync.OnceValue(func() int {
 		p, _ := s.Process()
 		return p.PID
@@ -98,7 +98,7 @@ func (a Agent) diagnosis(s mysqld.Server, op resources.Op) hangcheck.Server {
 	return hangcheck.Server{
 		Dir: a.Dir, Op: op, Kind: hangcheck.Database,
 		Processes: func() []int { return []int{process()} },
-		Spare:     func(context.Context) bool { return mysqld.Promotable(op) }, // a replica could take over
+		Spare:     func(context.Context) bool { return dbserver.Promotable(op) }, // a replica could take over
 	}
 }
 
@@ -132,10 +132,10 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return ctx.Err() == nil
 	}
 	defer h.Close()
-	if !mysqld.Promotable(op) {
+	if !dbserver.Promotable(op) {
 		return h.Wait(ctx)
 	}
-	alive, release := mysqld.WhileAlive(ctx, h)
+	alive, release := dbserver.WhileAlive(ctx, h)
 	defer release()
 	a.operation(s, op).AwaitChange(alive, p)
 	return ctx.Err() == nil

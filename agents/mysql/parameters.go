@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/role"
 	"systole/agents/mysql/internal/session"
@@ -17,39 +17,39 @@ import (
 // This file turns a resource's parameters into a server and an operation.
 
 // readServer parses and validates the parameters that describe the server.
-func readServer(op resources.Op) (mysqld.Server, error) {
+func readServer(op resources.Op) (dbserver.Server, error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
-		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, err)
+		return dbserver.Server{}, ocferr.With(resources.ErrConfigured, err)
 	}
-	s := mysqld.Server{
+	s := dbserver.Server{
 		Config: v.String("config"), DataDir: v.String("datadir"), ErrorLog: v.String("log"), PIDFile: v.String("pid"),
 		Socket: v.String("socket"),
 		User:   v.String("user"), Group: v.String("group"), Create: v.Bool("enable_creation"), TestTable: v.String("test_table"),
 		Account: session.Account{User: v.String("test_user"), Password: v.String("test_passwd")},
 	}
-	s.Replicated = mysqld.Promotable(op)
+	s.Replicated = dbserver.Promotable(op)
 	s.LoginOptional = !s.Replicated && s.Account == session.Account{User: "root"} // the default account, without a password
 	if s.Args, err = process.Words(v.String("additional_parameters")); err != nil {
-		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
+		return dbserver.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
 	}
 	s.TakePaths()
 	if filepath.Ext(s.ErrorLog) == "" {
 		s.ErrorLog += ".err" // as the server does
 	}
-	if !mysqld.TableName.MatchString(s.TestTable) {
-		return mysqld.Server{}, ocferr.With(resources.ErrConfigured,
+	if !dbserver.TableName.MatchString(s.TestTable) {
+		return dbserver.Server{}, ocferr.With(resources.ErrConfigured,
 			Metadata.Wrong("test_table", "%q is not a valid table name; expected a name such as mysql.user", s.TestTable))
 	}
 	if s.Accepted, err = optionfile.ParseAccepted(v.String("accept_nondurable")); err != nil {
-		return mysqld.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("accept_nondurable", "%w", err))
+		return dbserver.Server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("accept_nondurable", "%w", err))
 	}
-	s.Program, err = mysqld.Program(v.String("binary"))
+	s.Program, err = dbserver.Program(v.String("binary"))
 	return s, err
 }
 
 // operation returns the [role.Operation] that runs op on an instance of a promotable clone.
-func (a Agent) operation(s mysqld.Server, op resources.Op) *role.Operation {
+func (a Agent) operation(s dbserver.Server, op resources.Op) *role.Operation {
 	return role.New(s, a.config(op))
 }
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/resources"
 )
 
@@ -93,7 +93,7 @@ func (m *machine) refuses(setting string) {
 // ranBefore leaves the trace of an earlier start in the clone.
 func (m *machine) ranBefore() {
 	m.t.Helper()
-	if err := os.WriteFile(filepath.Join(m.params["datadir"], mysqld.LoginFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(m.params["datadir"], dbserver.LoginFile), nil, 0o600); err != nil {
 		m.t.Fatal(err)
 	}
 }

@@ -1,6 +1,6 @@
 // Package template plans the ready-made cluster setups of crm template. A template, such as vip or lamp-pair, turns
 // answers (NAME=VALUE) into a site: a CIB configuration, files, and steps for each machine. This package has what all
-// templates share. The templates are in the packages below it, and package apply runs their plans; see DESIGN.md.
+// templates share. The templates are in the packages below it, and package templatecmd runs their plans; see DESIGN.md.
 //
 // Everything here is a pure function of what crm/service/inspect reports, and none of it is specific to one template.
 package template

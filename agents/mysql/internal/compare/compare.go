@@ -15,8 +15,8 @@ import (
 
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
@@ -28,10 +28,10 @@ import (
 // Comparer is one instance's side of a comparison.
 type Comparer struct {
 	Node    string
-	Server  *mysqld.Server // the local server, whose dialect must be known
-	Attrs   attrs.Store    // says who is the primary, and where replicas run
-	Peers   *peer.Group    // only for positions: the replication account cannot read tables
-	Daemons rpc.Client     // asks the replicas' agents for their checksums
+	Server  *dbserver.Server // the local server, whose dialect must be known
+	Attrs   attrs.Store      // says who is the primary, and where replicas run
+	Peers   *peer.Group      // only for positions: the replication account cannot read tables
+	Daemons rpc.Client       // asks the replicas' agents for their checksums
 	Log     *slog.Logger
 }
 
@@ -280,12 +280,12 @@ func (m *Comparer) TableNames(ctx context.Context) (names []rpc.TableName, err e
 // TakeVerdict marks this replica as flawed if tables differ, and otherwise removes that mark. Other marks stay.
 func (m *Comparer) TakeVerdict(different []string) error {
 	switch mark := m.Server.Flaw(); {
-	case mark != "" && !strings.HasPrefix(mark, mysqld.FlawDiffers):
+	case mark != "" && !strings.HasPrefix(mark, dbserver.FlawDiffers):
 		return nil
 	case len(different) == 0:
 		return m.Server.SetFlaw("")
 	}
-	return m.Server.SetFlaw(mysqld.FlawDiffers + strings.Join(different, ", "))
+	return m.Server.SetFlaw(dbserver.FlawDiffers + strings.Join(different, ", "))
 }
 
 // ContentDigest returns a hash of the position and tables of an idle server; "" if they cannot be read in time.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/session"
 )
 
@@ -91,7 +91,7 @@ func TestVerdictChangesOnlyItsOwnMark(t *testing.T) {
 		{"replicate-do-db", "", "replicate-do-db"},
 		{"stray: INSERT", "a", "stray: INSERT"},
 	} {
-		m := Comparer{Server: &mysqld.Server{DataDir: t.TempDir()}}
+		m := Comparer{Server: &dbserver.Server{DataDir: t.TempDir()}}
 		if err := m.Server.SetFlaw(c.before); err != nil {
 			t.Fatal(err)
 		}

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -22,8 +22,8 @@ import (
 
 // Cleaner finds and removes the stray transactions of one replica.
 type Cleaner struct {
-	Node   string         // its name determines the server_ids that the server has had
-	Server *mysqld.Server // stores the flaw mark
+	Node   string           // its name determines the server_ids that the server has had
+	Server *dbserver.Server // stores the flaw mark
 	Log    *slog.Logger
 }
 
@@ -59,7 +59,7 @@ func (s *Cleaner) Find(ctx context.Context, c *session.Session) (Found, error) {
 // Settle removes the stray transactions if all are harmless, and otherwise marks the replica's data as flawed.
 func (s *Cleaner) Settle(ctx context.Context, c *session.Session) error {
 	found, err := s.Find(ctx, c)
-	if err != nil || found.Count == 0 || strings.HasPrefix(s.Server.Flaw(), mysqld.FlawStray) {
+	if err != nil || found.Count == 0 || strings.HasPrefix(s.Server.Flaw(), dbserver.FlawStray) {
 		return err
 	}
 	seen, err := readStrays(ctx, c, found)
@@ -71,11 +71,11 @@ func (s *Cleaner) Settle(ctx context.Context, c *session.Session) error {
 	case err != nil, again.Count == 0:
 		return err
 	case seen.harmful != "":
-		return s.Server.SetFlaw(mysqld.FlawStray + seen.harmful)
+		return s.Server.SetFlaw(dbserver.FlawStray + seen.harmful)
 	case again.Count != found.Count:
 		return errMoreStrays
 	case seen.count < found.Count:
-		return s.Server.SetFlaw(mysqld.FlawStray + "a statement that is no longer in the binary log")
+		return s.Server.SetFlaw(dbserver.FlawStray + "a statement that is no longer in the binary log")
 	}
 	s.Log.Warn("resetting this replica's binary log, to remove a statement that was run here and changed no data",
 		"statement", seen.harmless)
@@ -108,7 +108,7 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 		return cmp.Or(err, errMoreStrays)
 	}
 	before := s.Server.Flaw()
-	if err := s.Server.SetFlaw(mysqld.FlawStray + statement); err != nil { // in case of a crash between the next two statements
+	if err := s.Server.SetFlaw(dbserver.FlawStray + statement); err != nil { // in case of a crash between the next two statements
 		return err
 	}
 	if err := c.Exec(ctx, dialect.ResetLog[c.Dialect],

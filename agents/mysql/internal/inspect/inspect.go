@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/routinecheck"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -29,10 +29,10 @@ import (
 // This file lists a monitor's additional checks, above all whether the running server could be started again.
 
 // inspector has the checks of one server.
-type inspector struct{ server mysqld.Server }
+type inspector struct{ server dbserver.Server }
 
 // Checks returns the checks of a server. They remember their results in dir.
-func Checks(s mysqld.Server, op resources.Op, dir string) routinecheck.Server {
+func Checks(s dbserver.Server, op resources.Op, dir string) routinecheck.Server {
 	n := inspector{s}
 	files := func() []string { return n.inputs().all() }
 	checks := map[string]routinecheck.Check{
@@ -128,14 +128,14 @@ func (n inspector) startable(ctx context.Context, op resources.Op) error {
 	if _, err := n.server.Owner(); err != nil {
 		return err
 	}
-	if p, _ := n.server.Process(); mysqld.HasOption(p, "defaults-file", n.server.Config) && !disk.Exists(n.server.Config) {
+	if p, _ := n.server.Process(); dbserver.HasOption(p, "defaults-file", n.server.Config) && !disk.Exists(n.server.Config) {
 		return fmt.Errorf("the configuration file %s is gone; restore it", n.server.Config)
 	}
 	if started, err := os.Stat(n.server.PIDFile); err == nil && !n.inputs().changedSince(started.ModTime()) {
 		return nil // nothing has changed since the last successful start
 	}
 	settingsOf := n.server.Settings
-	if mysqld.Promotable(op) {
+	if dbserver.Promotable(op) {
 		instance, node := n.server, cmp.Or(op.Node, op.Meta["on_node"])
 		settingsOf = func(ctx context.Context) (optionfile.Settings, error) {
 			return instance.ConfigureReplication(ctx, node)
@@ -179,7 +179,7 @@ func (n inspector) testOptions(ctx context.Context) error {
 		"--skip-log-error"}
 	args := slices.Concat(n.server.Configuration(), n.server.Args, apart, onlyParse[d])
 	as, _, _ := n.server.StartAs(ctx) // the program reports what is wrong with its options
-	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: mysqld.Environment, Dir: empty, User: as})
+	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: dbserver.Environment, Dir: empty, User: as})
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func refusedOption(code int, stderr string, known func(option string) bool) erro
 		}
 	}
 	if code != 0 && unknown == nil {
-		return errors.New(mysqld.LastError([]byte(stderr)))
+		return errors.New(dbserver.LastError([]byte(stderr)))
 	}
 	return nil
 }

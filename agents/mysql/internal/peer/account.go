@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -61,7 +61,7 @@ func (g *Group) replicationAccount() string { return session.Quote(g.Account.Use
 func (g *Group) accountsDigest(ctx context.Context, c *session.Session) string {
 	digest := sha256.New()
 	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount(), replicationPrivileges(ctx, c))
-	for _, who := range []string{g.replicationAccount(), mysqld.AgentUser + "@localhost"} {
+	for _, who := range []string{g.replicationAccount(), dbserver.AgentUser + "@localhost"} {
 		definition, _ := c.Rows(ctx, "SHOW CREATE USER "+who) // it may not exist
 		grants, _ := c.Rows(ctx, "SHOW GRANTS FOR "+who)
 		fmt.Fprintln(digest, definition, grants)
@@ -107,7 +107,7 @@ func replicationPrivileges(ctx context.Context, c *session.Session) string {
 
 // makeAgentAccount creates the agent's account with a new random password, unless c is already logged in with it.
 func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error {
-	const who = mysqld.AgentUser + "@localhost"
+	const who = dbserver.AgentUser + "@localhost"
 	if now, err := c.Value(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {
 		return err
 	}

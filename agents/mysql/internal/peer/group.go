@@ -12,9 +12,9 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -23,11 +23,11 @@ import (
 // Group queries the servers of one clone. Its parameter permanent is always the node attributes from [attrs.Store.Notes].
 type Group struct {
 	Node    string
-	Server  *mysqld.Server  // the local server; the others are assumed to have its dialect
-	Attrs   attrs.Store     // says where instances run, and under which addresses
-	Account session.Account // the replication account as configured; see Login
-	Port    string          // the same on all nodes
-	TLS     session.TLS     // for replication and for the agent's own connections
+	Server  *dbserver.Server // the local server; the others are assumed to have its dialect
+	Attrs   attrs.Store      // says where instances run, and under which addresses
+	Account session.Account  // the replication account as configured; see Login
+	Port    string           // the same on all nodes
+	TLS     session.TLS      // for replication and for the agent's own connections
 	Log     *slog.Logger
 }
 

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/attrs"
-	"systole/agents/mysql/internal/binlogevent"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/scheduledevents"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -65,10 +65,10 @@ func (f *fake) members() string {
 
 func (f *fake) primary(meta map[string]string) *Primary {
 	dir, log := f.t.TempDir(), slog.New(slog.DiscardHandler)
-	s := &mysqld.Server{DataDir: dir, Socket: filepath.Join(dir, "sock")}
+	s := &dbserver.Server{DataDir: dir, Socket: filepath.Join(dir, "sock")}
 	store := attrs.New(f, resources.Op{Node: "a", Resource: "db", Meta: meta}, "readable")
 	return &Primary{Node: "a", Server: s, Attrs: store, SemiSync: true, Log: log,
-		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &binlogevent.Manager{Server: s, Log: log}}
+		Peers: &peer.Group{Node: "a", Server: s, Attrs: store}, Events: &scheduledevents.Manager{Server: s, Log: log}}
 }
 
 func (f *fake) monitor(p *Primary) error {

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/attrs"
-	"systole/agents/mysql/internal/binlogevent"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/scheduledevents"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -24,13 +24,13 @@ import (
 // Primary is an instance that accepts writes, during one operation.
 type Primary struct {
 	Node     string
-	Server   *mysqld.Server       // the local server, whose dialect must be known
-	Attrs    attrs.Store          // stores the note, which lists the members: the replicas that may confirm commits
-	Peers    *peer.Group          // explains why no replica connects
-	Events   *binlogevent.Manager // records the scheduled events for the next primary
-	SemiSync bool                 // commits are to wait for a member; if false, there are no members
-	Single   bool                 // the clone has only one instance, so no replica is expected
-	RideOut  func() time.Duration // for how long the cluster tolerates a network outage; nil outside a daemon
+	Server   *dbserver.Server         // the local server, whose dialect must be known
+	Attrs    attrs.Store              // stores the note, which lists the members: the replicas that may confirm commits
+	Peers    *peer.Group              // explains why no replica connects
+	Events   *scheduledevents.Manager // records the scheduled events for the next primary
+	SemiSync bool                     // commits are to wait for a member; if false, there are no members
+	Single   bool                     // the clone has only one instance, so no replica is expected
+	RideOut  func() time.Duration     // for how long the cluster tolerates a network outage; nil outside a daemon
 	Log      *slog.Logger
 }
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -48,13 +48,13 @@ func (o *Operation) hidesExistingData(ctx context.Context) bool {
 		return false
 	}
 	set, _ := o.server.Settings(ctx) // what cannot be read is for a start to report
-	return mysqld.Server{DataDir: set["datadir"]}.HasTableFiles()
+	return dbserver.Server{DataDir: set["datadir"]}.HasTableFiles()
 }
 
 // hasRunInClone reports whether the data directory has the agent's password file or schema.
 func (o *Operation) hasRunInClone() bool {
 	dir := o.server.DataDir
-	return disk.Exists(filepath.Join(dir, mysqld.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
+	return disk.Exists(filepath.Join(dir, dbserver.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
 }
 
 // checkTableNames fails if the primary has another lower_case_table_names, so that this server would not find its tables.

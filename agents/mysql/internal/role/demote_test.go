@@ -15,8 +15,8 @@ import (
 	wire "github.com/go-sql-driver/mysql"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -115,7 +115,7 @@ func TestDemotionEndsExemptWriters(t *testing.T) {
 		{"12.3", []string{"OFF", "ON", "NO_LOCK", "NO_LOCK_NO_ADMIN"}, "NO_LOCK_NO_ADMIN"},
 	} {
 		s := &recorded{readOnly: c.knows, clients: []string{"7", "8"}}
-		if err := New(mysqld.Server{}, Config{}).closeWrites(t.Context(), s.session(), lineage.Instance{}); err != nil {
+		if err := New(dbserver.Server{}, Config{}).closeWrites(t.Context(), s.session(), lineage.Instance{}); err != nil {
 			t.Errorf("%s: %v", c.version, err)
 		}
 		if s.readOnly[0] != c.want || len(s.clients) > 0 {
@@ -126,7 +126,7 @@ func TestDemotionEndsExemptWriters(t *testing.T) {
 
 func TestDemoteSaysThatTheServerDied(t *testing.T) {
 	dir := t.TempDir()
-	r := Operation{server: &mysqld.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock"), ErrorLog: "error.log"}}
+	r := Operation{server: &dbserver.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock"), ErrorLog: "error.log"}}
 	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || strings.Contains(err.Error(), "crashed") {
 		t.Errorf("after a clean shutdown: %v", err)
 	}

@@ -16,10 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -263,7 +263,7 @@ func newFixture(t *testing.T, cfg Config, notes ...string) *fixture {
 	dir := t.TempDir()
 	cfg.Op.Node, cfg.Op.Resource = "b", "db"
 	cfg.Cluster, cfg.Log = f.cluster, slog.New(slog.DiscardHandler)
-	s := mysqld.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock")}
+	s := dbserver.Server{DataDir: dir, PIDFile: filepath.Join(dir, "pid"), Socket: filepath.Join(dir, "sock")}
 	f.Operation = New(s, cfg)
 	return f
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -33,7 +33,7 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	node, last, _ := lineage.Latest(notes)
-	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), mysqld.FlawStray) { // local writes need a rebuild
+	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), dbserver.FlawStray) { // local writes need a rebuild
 		return nil
 	}
 	now, err := c.Replication(ctx)

@@ -7,13 +7,13 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
-	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/compare"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/errant"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/primary"
 	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/scheduledevents"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -67,20 +67,20 @@ type Operation struct {
 	log *slog.Logger // cfg.Log
 
 	// server is the only state that changes. All the helpers below share it, so they all see the dialect once it is known.
-	server   *mysqld.Server
-	attrs    attrs.Store          // the node attributes, with each node's replication record (its "note")
-	files    runFiles             // what earlier operations have observed about this server
-	peers    *peer.Group          // queries the clone's servers through SQL
-	daemons  rpc.Client           // queries the agents of other nodes; only if cfg.Daemon is set
-	primary  *primary.Primary     // monitors the server while it is the primary
-	seeder   *seed.Seeder         // replaces the data with a copy of the primary's
-	comparer *compare.Comparer    // compares tables with those of other instances
-	strays   *errant.Cleaner      // handles transactions that were run on the replica itself
-	events   *binlogevent.Manager // disables scheduled events while the server is not the primary
+	server   *dbserver.Server
+	attrs    attrs.Store              // the node attributes, with each node's replication record (its "note")
+	files    runFiles                 // what earlier operations have observed about this server
+	peers    *peer.Group              // queries the clone's servers through SQL
+	daemons  rpc.Client               // queries the agents of other nodes; only if cfg.Daemon is set
+	primary  *primary.Primary         // monitors the server while it is the primary
+	seeder   *seed.Seeder             // replaces the data with a copy of the primary's
+	comparer *compare.Comparer        // compares tables with those of other instances
+	strays   *errant.Cleaner          // handles transactions that were run on the replica itself
+	events   *scheduledevents.Manager // disables scheduled events while the server is not the primary
 }
 
 // New returns an operation on its own copy of s. It does no I/O.
-func New(s mysqld.Server, cfg Config) *Operation {
+func New(s dbserver.Server, cfg Config) *Operation {
 	var daemon Daemon
 	if cfg.Daemon != nil {
 		daemon = *cfg.Daemon
@@ -97,7 +97,7 @@ func New(s mysqld.Server, cfg Config) *Operation {
 	}
 	o.comparer = &compare.Comparer{Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Daemons: o.daemons, Log: log}
 	o.strays = &errant.Cleaner{Node: node, Server: &s, Log: log}
-	o.events = &binlogevent.Manager{Node: node, Server: &s, Log: log}
+	o.events = &scheduledevents.Manager{Node: node, Server: &s, Log: log}
 	o.primary = &primary.Primary{
 		Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Events: o.events, Log: log,
 		SemiSync: cfg.SemiSync, Single: cfg.Op.Meta["clone_max"] == "1", RideOut: daemon.RideOut,

@@ -15,10 +15,10 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
@@ -44,7 +44,7 @@ func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 // scoreWhilePostponed reports whether a promotion's error only puts it off, and which score the instance has meanwhile.
 func scoreWhilePostponed(err error) (score int, postponed bool) {
 	later := errors.Is(err, errLater)
-	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, mysqld.ErrDetached)) {
+	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, dbserver.ErrDetached)) {
 		return attrs.ScoreNever, true
 	}
 	return -1, later // -1 removes the score
@@ -88,7 +88,7 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 // promote makes this instance the primary, once [lineage.Judge] has proven that it has, or can fetch, every acknowledged write.
 func (o *Operation) promote(ctx context.Context) error {
 	if o.Starting() || o.managed() && o.lacksOptions(ctx) {
-		return fmt.Errorf("%w: %w", errLater, mysqld.ErrDetached)
+		return fmt.Errorf("%w: %w", errLater, dbserver.ErrDetached)
 	}
 	self, err := o.preparePromotion(ctx)
 	if errors.Is(err, errBacklog) || err != nil && o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) { // a failure would restart it

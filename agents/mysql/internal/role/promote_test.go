@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/rpc"
 )
 
@@ -26,7 +26,7 @@ func TestPostponedPromotion(t *testing.T) {
 		{errNoDC, false, 0},
 		{later(errBacklog), true, -1},
 		{later(emptyError("a has data")), true, attrs.ScoreNever},
-		{later(mysqld.ErrDetached), true, attrs.ScoreNever},
+		{later(dbserver.ErrDetached), true, attrs.ScoreNever},
 		{errUnproven, true, attrs.ScoreNever},
 	} {
 		if score, postponed := scoreWhilePostponed(c.err); postponed != c.postponed || postponed && score != c.score {

@@ -9,8 +9,8 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/seed"
 	"systole/resources"
 )
@@ -131,13 +131,13 @@ func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 	return err == nil
 }
 
-// explainFlaw turns the text of the flaw mark (see [mysqld.Server.Flaw]) into a warning for the user; nil if mark is "".
+// explainFlaw turns the text of the flaw mark (see [dbserver.Server.Flaw]) into a warning for the user; nil if mark is "".
 func (o *Operation) explainFlaw(mark string) error {
 	const because = "this replica cannot take over, because "
-	if statement, is := strings.CutPrefix(mark, mysqld.FlawStray); is {
+	if statement, is := strings.CutPrefix(mark, dbserver.FlawStray); is {
 		return ocferr.NeedsAdminf(because+"it has a change that the primary lacks (%s); %s", statement, o.rebuildAdvice())
 	}
-	if tables, is := strings.CutPrefix(mark, mysqld.FlawDiffers); is {
+	if tables, is := strings.CutPrefix(mark, dbserver.FlawDiffers); is {
 		return ocferr.NeedsAdminf(because+"its data differs from the primary's (in %s); %s", tables, o.rebuildAdvice())
 	}
 	if mark == "" {

@@ -8,17 +8,17 @@ import (
 	"os"
 	"strings"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
 )
 
 // runFiles are small files beside the pid file, in which one operation leaves the state of replication for the next.
-type runFiles struct{ server *mysqld.Server }
+type runFiles struct{ server *dbserver.Server }
 
 // drainedFile holds the position of a replica that had applied all received transactions when it stopped. A boot removes it.
 func (f runFiles) drainedFile() string { return f.server.PIDFile + ".drained" }

@@ -15,9 +15,9 @@ import (
 	"systole/agents/internal/retry"
 	"systole/agents/internal/startprogress"
 	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
 	"systole/resources"
@@ -116,7 +116,7 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 		return clusterFault(err)
 	}
 	timeout := timing.ShortWait
-	if mysqld.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
+	if dbserver.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
 		timeout = timing.QueryTimeout
 	}
 	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, timeout) }
@@ -144,7 +144,7 @@ func (o *Operation) reasonToRestart(ctx context.Context) string {
 
 // lacksOptions reports whether the server lacks the options for replication, because it ran before it joined the clone.
 func (o *Operation) lacksOptions(ctx context.Context) bool {
-	if p, running := o.server.Process(); !running || mysqld.HasOption(p, "report-host", o.op.Node) {
+	if p, running := o.server.Process(); !running || dbserver.HasOption(p, "report-host", o.op.Node) {
 		return false
 	}
 	notes, _, err := o.attrs.Notes(ctx)
@@ -183,14 +183,14 @@ func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	case o.server.IsRunning() && st.Phase != phaseWaiting:
 		err = o.server.Start(ctx)
 	case st.Phase == phaseRecovering: // it was launched earlier, and has exited
-		return o.server.ExitError(mysqld.Output{Logged: st.Logged})
+		return o.server.ExitError(dbserver.Output{Logged: st.Logged})
 	default:
 		st.Since, st.Work, st.Logged = time.Now(), 0, disk.Size(o.server.ErrorLog)
 		st.Phase, err = o.launch(ctx, st.Phase)
 	}
 	refusedToCut := err != nil && st.Phase == phaseCutting && ctx.Err() == nil && !o.server.IsRunning()
 	switch {
-	case errors.Is(err, mysqld.ErrDetached):
+	case errors.Is(err, dbserver.ErrDetached):
 		return o.awaitRecovery(ctx, st)
 	case refusedToCut:
 		o.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
@@ -232,7 +232,7 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 	if time.Since(st.Since) > st.Timeout {
 		return fmt.Errorf("the server has not started, and has made no progress for %v (set by op start timeout=); see %s", st.Timeout, o.server.ErrorLog)
 	}
-	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", mysqld.ErrDetached,
+	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", dbserver.ErrDetached,
 		o.server.ErrorLog))
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/session"
 )
@@ -28,7 +28,7 @@ func (o *Operation) CheckSwitchover(ctx context.Context) (err error) {
 		return retry.Final(fmt.Errorf("it is receiving a copy of the primary's data (%v)", copying))
 	}
 	if o.Starting() {
-		return mysqld.ErrDetached
+		return dbserver.ErrDetached
 	}
 	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
 		return fmt.Errorf("its server does not answer: %w", err)

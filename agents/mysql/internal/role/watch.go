@@ -6,10 +6,10 @@ import (
 
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
-	"systole/agents/mysql/internal/binlogevent"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/errant"
 	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/scheduledevents"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
@@ -109,7 +109,7 @@ func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 		stray, _ = o.strays.Find(ctx, c)
 		threads, _ = o.files.replicationThreads(ctx, c)
 	} else {
-		events = binlogevent.Digest(ctx, c)
+		events = scheduledevents.Digest(ctx, c)
 	}
 	confirming, err := c.IsOn(ctx, dialect.SemiSyncReplica)
 	seeding, _ := o.seeder.Progress()

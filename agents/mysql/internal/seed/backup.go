@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
-	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/process"
 )
 
@@ -53,7 +53,7 @@ func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 	foreign, err := s.foreignDirs()
 	tmp, _, _ := strings.Cut(set["tmpdir"], ":")
 	tmp = s.inData(tmp)
-	args := []string{"--no-defaults", "--backup", "--stream=mbstream", "--user=" + mysqld.AgentUser,
+	args := []string{"--no-defaults", "--backup", "--stream=mbstream", "--user=" + dbserver.AgentUser,
 		"--socket=" + s.Server.Socket, "--datadir=" + s.Server.DataDir, "--target-dir=" + tmp,
 		"--open-files-limit=" + set["open-files-limit"]}
 	if foreign != nil {
@@ -67,7 +67,7 @@ func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 // still wait after some seconds and read, the number of bytes that the backup has written, does not grow.
 func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry func()) error {
 	const blocked = "SELECT COUNT(*) FROM information_schema.processlist " +
-		"WHERE state = 'Waiting for backup lock' AND time >= 1 AND user <> '" + mysqld.AgentUser + "'"
+		"WHERE state = 'Waiting for backup lock' AND time >= 1 AND user <> '" + dbserver.AgentUser + "'"
 	const maxPolls = 4
 	c := s.Server.Connect()
 	defer c.Close()

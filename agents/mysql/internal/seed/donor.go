@@ -14,9 +14,9 @@ import (
 	"strings"
 	"sync"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -219,7 +219,7 @@ func (s *Seeder) sendClone(ctx context.Context, w io.Writer) error {
 	if err := c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY="+session.Quote(filepath.Join(dir, "data"))); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.QueryTimeout)
 		defer cancel()
-		_ = c.Kill(ctx, "user = '"+mysqld.AgentUser+"' AND info LIKE 'CLONE LOCAL%'") // it would go on without its client
+		_ = c.Kill(ctx, "user = '"+dbserver.AgentUser+"' AND info LIKE 'CLONE LOCAL%'") // it would go on without its client
 		return err
 	}
 	clone, err := nofollow.OpenRoot(filepath.Join(dir, "data"))

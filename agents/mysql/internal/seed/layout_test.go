@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"systole/agents/mysql/internal/mysqld"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/optionfile"
 )
 
@@ -20,7 +20,7 @@ func seederWith(t *testing.T, names ...string) *Seeder {
 	if err := errors.Join(os.CopyFS(dir+"/real", files), os.Symlink("real", dir+"/data")); err != nil {
 		t.Fatal(err)
 	}
-	return &Seeder{Server: &mysqld.Server{DataDir: dir + "/data", ErrorLog: dir + "/real/log/error", User: "nobody"}}
+	return &Seeder{Server: &dbserver.Server{DataDir: dir + "/data", ErrorLog: dir + "/real/log/error", User: "nobody"}}
 }
 
 func TestMachineFilesStay(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/nofollow"
@@ -147,7 +147,7 @@ func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 	if err != nil {
 		return fmt.Errorf(broken, err)
 	}
-	failure, err := io.ReadAll(io.LimitReader(outcome, mysqld.MaxTail))
+	failure, err := io.ReadAll(io.LimitReader(outcome, dbserver.MaxTail))
 	switch {
 	case err != nil:
 		return fmt.Errorf(broken, err)

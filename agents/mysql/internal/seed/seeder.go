@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
@@ -21,10 +21,10 @@ import (
 // operation or request.
 type Seeder struct {
 	Node     string
-	Resource string         // the key of this instance's job in Jobs
-	Server   *mysqld.Server // has the data that is copied or replaced; it is never started or stopped here
-	Jobs     *Jobs          // the daemon's background fetches; nil outside a daemon, where no copy can be fetched
-	Daemons  rpc.Client     // sends requests to the agent on the primary's node
+	Resource string           // the key of this instance's job in Jobs
+	Server   *dbserver.Server // has the data that is copied or replaced; it is never started or stopped here
+	Jobs     *Jobs            // the daemon's background fetches; nil outside a daemon, where no copy can be fetched
+	Daemons  rpc.Client       // sends requests to the agent on the primary's node
 	Log      *slog.Logger
 }
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/process"
 )
@@ -62,7 +62,7 @@ func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) er
 	if c.User, err = s.Server.Credential(); err != nil {
 		return err
 	}
-	c.Path, c.Env, c.Abrupt = s.tool(name), slices.Concat(mysqld.Environment, c.Env), true
+	c.Path, c.Env, c.Abrupt = s.tool(name), slices.Concat(dbserver.Environment, c.Env), true
 	exit, err := process.Run(ctx, c)
 	switch {
 	case err != nil, exit.Code == 0:

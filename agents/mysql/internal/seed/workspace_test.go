@@ -10,8 +10,8 @@ import (
 	"testing/fstest"
 	"time"
 
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/mysql/internal/mysqld"
 )
 
 func TestSwapResumes(t *testing.T) {
@@ -36,7 +36,7 @@ func TestSwapResumes(t *testing.T) {
 		if err := os.CopyFS(base, files); err != nil {
 			t.Fatal(err)
 		}
-		w, err := (&Seeder{Server: &mysqld.Server{DataDir: filepath.Join(base, "d")}}).workspace()
+		w, err := (&Seeder{Server: &dbserver.Server{DataDir: filepath.Join(base, "d")}}).workspace()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package binlogevent
+package scheduledevents
 
 import (
 	"context"

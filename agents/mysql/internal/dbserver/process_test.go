@@ -1,4 +1,4 @@
-package mysqld
+package dbserver
 
 import (
 	"net"

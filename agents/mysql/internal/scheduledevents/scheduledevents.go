@@ -1,4 +1,4 @@
-package binlogevent
+package scheduledevents
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
-	"systole/agents/mysql/internal/mysqld"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 )
@@ -25,7 +25,7 @@ import (
 type Manager struct {
 	// Node is this node's name, which determines the server_ids that the server has had.
 	Node   string
-	Server *mysqld.Server
+	Server *dbserver.Server
 	Log    *slog.Logger
 }
 
