@@ -140,6 +140,7 @@ func (n *nft) queueRelease(t *nftables.Table, a Address) error {
 
 // flushUnresolved deletes the device's unresolved neighbours, and with them the packets that wait for their MAC
 // addresses. Those would otherwise leave up to 3 s later, when another node has the address.
+// The kernel cannot filter neighbours by state, so this reads them all, which takes about 3 ms for each thousand.
 func flushUnresolved(a Address) error {
 	link, err := links.Find(a.Device)
 	if errors.Is(err, links.ErrUnusable) {

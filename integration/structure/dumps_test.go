@@ -17,7 +17,7 @@ var mayDump = map[string]string{
 	"agents/internal/links/links.go":     "a socket filter withholds the changes of other routes",
 	"agents/realserver/route.go":         "the kernel cannot filter rules",
 	"agents/realserver/survey/survey.go": "crm lvs doctor describes the whole machine",
-	"agents/guard":                       "only when a daemon starts, or has died",
+	"agents/guard":                       "when a daemon starts or has died; and a release reads the neighbours, which the kernel cannot filter by state",
 	"agents/internal/hangcheck":          "only while a server does not answer",
 	"crm/service/inspect":                "a template is offered the machine's networks",
 	"crm/cli":                            "a command for people",
