@@ -36,11 +36,16 @@ func accepted(t *testing.T) netip.AddrPort {
 func TestTheKernelLeavesOutPorts(t *testing.T) {
 	wanted, first, second := accepted(t), accepted(t), accepted(t)
 	found := map[netip.AddrPort]Socket{}
+	foundClient := false // not by its port, which it may share with other clients
+	collect := func(s Socket) {
+		found[s.Local] = s
+		foundClient = foundClient || s.Remote == wanted
+	}
 	query := Query{States: Connected, NotPorts: []uint16{first.Port(), 1, second.Port()}, Info: true}
-	if err := TCP(query, func(s Socket) { found[s.Local] = s }); err != nil {
+	if err := TCP(query, collect); err != nil {
 		t.Fatal(err)
 	}
-	if s := found[wanted]; s.Info.Bytes_received != 5 || s.ReceiveQueue != 4 || s.Inode == 0 || found[s.Remote].Remote != wanted {
+	if s := found[wanted]; s.Info.Bytes_received != 5 || s.ReceiveQueue != 4 || s.Inode == 0 || !foundClient {
 		t.Errorf("the connection is %+v", s)
 	}
 	if found[first].Local.IsValid() || found[second].Local.IsValid() {
