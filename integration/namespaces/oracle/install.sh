@@ -2,13 +2,15 @@
 # The machine has nginx, whose pages are on a file system that each machine mounts for itself.
 unit=$PWD/../../../conf/systemd/systoled.service
 mkdir -p "$1" "$1.upper" "$1.work"; cd "$1"
-mkdir -p usr var root srv/{pages,uploads} etc/{nginx,default,systole,logrotate.d,ssl/site,systemd/system/multi-user.target.wants}
+mkdir -p usr var root srv/{pages,uploads} etc/{nginx,default,init.d,systole,logrotate.d,ssl/site,systemd/system/multi-user.target.wants}
 mount -t overlay usr -o "lowerdir=$2:/usr,upperdir=$1.upper,workdir=$1.work" usr
 mount -t tmpfs -o size=128M,mode=755 var var
 mkdir -p var/{pages,log/nginx,lib/nginx}
 ln -s usr/{bin,sbin,lib,lib64} .; ln -s /run var/run
 cp -a /etc/{passwd,group,os-release,ld.so.cache,protocols,services,alternatives,ufw} etc
-cp /etc/default/ufw etc/default; cp /etc/logrotate.d/nginx etc/logrotate.d; cp "$unit" etc/systemd/system
+cp /etc/default/ufw etc/default; cp "$unit" etc/systemd/system
+# logrotate signals nginx through its init script, unless a policy forbids that.
+cp /etc/logrotate.d/nginx etc/logrotate.d; cp /etc/init.d/nginx etc/init.d; rm -f usr/sbin/policy-rc.d
 tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 printf 'detect-within = %s\nrealtime = no\n' "$3" >etc/systole/systole.conf
 
