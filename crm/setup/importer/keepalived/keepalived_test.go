@@ -37,6 +37,7 @@ func TestBroken(t *testing.T) {
 		{"global_defs {\n", "conf:1: the global_defs block has no closing }"},
 		{"}\n", "conf:1: found } without a matching {"},
 		{"\n{\n}\n", "conf:2: found { without a keyword before it"},
+		{strings.Repeat("a {\n", 33), "conf:33: found more than 32 nested blocks"},
 		{"", "conf: the file contains no configuration"},
 		{"# nothing\n", "conf: the file contains no configuration"},
 	} {

@@ -74,7 +74,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 					s = top.block[len(top.block)-1]
 				}
 				if s == nil || s.open || len(open) > maxDepth {
-					problem(l.at, "found { without a keyword before it")
+					problem(l.at, misplacedBlock(len(open)))
 					s = &statement{at: l.at, words: []word{w}}
 					top.block = append(top.block, s)
 				}
@@ -224,4 +224,12 @@ func number(s string) (value byte, n int) {
 		return 0, 0
 	}
 	return value, n
+}
+
+// misplacedBlock says why no block can begin inside so many others.
+func misplacedBlock(depth int) string {
+	if depth > maxDepth {
+		return fmt.Sprintf("found more than %d nested blocks; check for a missing }", maxDepth)
+	}
+	return "found { without a keyword before it"
 }
