@@ -94,7 +94,7 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 			sh.Info("commit forced")
 		case sh.isInteractive:
 			sh.PrintError(err)
-			if answer := sh.ask("Commit anyway (y/n)? "); answer != "y" && answer != "yes" {
+			if !isYes(sh.ask("Commit anyway (y/n)? ")) {
 				return exit.With(exit.Of(err), errNotCommitted)
 			}
 		default:

@@ -205,3 +205,14 @@ func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeServerPrintsWholeAddresses(t *testing.T) {
+	r := &running{
+		doc:    `<cib validate-with="pacemaker-3.9"><configuration><nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes></configuration></cib>`,
+		status: api.Status{Nodes: []api.NodeStatus{{Name: "a", Address: "192.0.2.11:7737"}, {Name: "b", Address: "[2001:db8::12]:7737"}}},
+	}
+	_, got, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "node server")
+	if want := "192.0.2.11\n2001:db8::12\n"; got != want {
+		t.Errorf("got %q, want %q\n%s", got, want, errs)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -293,7 +294,7 @@ func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
 	addresses := map[string]string{}
 	if st, err := c.DaemonStatus(ctx); err == nil {
 		for _, n := range st.Nodes {
-			addresses[n.Name], _, _ = strings.Cut(n.Address, ":")
+			addresses[n.Name], _, _ = net.SplitHostPort(n.Address)
 		}
 	}
 	var all []nodeAddress
@@ -336,7 +337,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 			return err
 		}
 	}
-	if !c.opts.force && c.isInteractive && c.ask("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") != "y" {
+	if !c.opts.force && c.Declines("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
 	if peerIsLost {
@@ -418,7 +419,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 				return source.WithExitCode(err)
 			})
 		}
-		if !c.opts.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
+		if !c.opts.force && !isYes(c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ")) {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
 		if st.Pair != nil { // stonith_admin also warns of the remaining risk

@@ -25,7 +25,7 @@ func (c *Call) Confirm(ctx context.Context, question string) error {
 	if prompt == nil {
 		return exit.Errorf(exit.Unsafe, "nothing was changed: cannot ask for confirmation without a terminal; add --yes")
 	}
-	if answer, _ := prompt(question); !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+	if answer, _ := prompt(question); !isYes(answer) {
 		return exit.Errorf(exit.Unsafe, "nothing was changed")
 	}
 	return nil
@@ -47,8 +47,12 @@ func (c *Call) Prompt(ctx context.Context) func(question string) (string, error)
 	}
 }
 
-// Declines asks in an interactive session, and reports whether the answer was not "y". Elsewhere it returns false.
-func (sh *Shell) Declines(question string) bool { return sh.isInteractive && sh.ask(question) != "y" }
+// Declines asks in an interactive session, and reports whether the answer was not yes. Elsewhere it returns false.
+func (sh *Shell) Declines(question string) bool { return sh.isInteractive && !isYes(sh.ask(question)) }
+
+func isYes(answer string) bool {
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
+}
 
 // AskTerminal asks on the terminal even for a single command. The caller checks [Shell.OnTerminal] first.
 func (sh *Shell) AskTerminal(ctx context.Context, text string) string {

@@ -144,7 +144,7 @@ func raInfo(ctx context.Context, c *Call) (agentInfo, error) {
 		return agentInfo{}, err
 	}
 	if id.Class == resources.ClassStonith {
-		m.Parameters = append(m.Parameters, options.DeviceParameters()...)
+		m.Parameters = slices.Concat(m.Parameters, options.DeviceParameters())
 	}
 	return describe(id.String(), m), nil
 }

@@ -50,7 +50,7 @@ func configureEdit(ctx context.Context, c *Call) error {
 			return nil
 		}
 		c.PrintError(err)
-		if answer := c.ask("Edit again (y/n)? "); answer != "y" && answer != "yes" {
+		if !isYes(c.ask("Edit again (y/n)? ")) {
 			return exit.Errorf(exit.Usage, "the edit was discarded")
 		}
 		text = edited

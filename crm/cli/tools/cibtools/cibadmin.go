@@ -171,7 +171,7 @@ func (a *admin) query(ctx context.Context, r *cmdline.Call) error {
 	}
 	e := c.Root()
 	if !knownScope(a.scope) { // scripts rely on getting the whole CIB for an unknown section
-		fmt.Fprintf(r.Err, "%s: there is no section %q; using the whole CIB", r.Tool, a.scope)
+		fmt.Fprintf(r.Err, "%s: there is no section %q; using the whole CIB\n", r.Tool, a.scope)
 	} else if slices.Contains(cib.Sections(), a.scope) {
 		if e = c.Section(a.scope); e == nil {
 			return a.callError(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
