@@ -127,10 +127,11 @@ func TestCheckResultReturnsAfterOutage(t *testing.T) {
 		c := follow(t, "check")
 		c.killAll(rideOut / 2)
 		c.until("the address is back", func() bool { return c.world.count("start vip b") == 2 })
+		earlier := c.world.count("stop vip b") // none, if the guard removed the address before the deputy looked
 		time.Sleep(2 * rideOut)
 		role := command.RecordOf(c.dc().CIB(), "b").Attribute("role")
-		if stops := c.world.count("stop vip b"); stops != 1 || role != "pass" {
-			t.Errorf("the address has stopped %d times, and the attribute is %q; want one stop, and pass", stops, role)
+		if stops := c.world.count("stop vip b") - earlier; stops != 0 || role != "pass" {
+			t.Errorf("the address has stopped %d times since, and the attribute is %q; want no stop, and pass", stops, role)
 		}
 	})
 }
