@@ -90,7 +90,7 @@ func TestDNSRecipe(t *testing.T) {
 	t.Log("a firewall that drops the queries")
 	const wall = "nft 'table ip wall { chain in { type filter hook input priority 0; %s udp dport 53 drop; }; }'"
 	run(t, first, fmt.Sprintf(wall, "iif eth0"))
-	comesToSay(t, first, "crm health --check", "does not answer clients")
+	comesToSay(t, first, "crm health --check", "may not serve clients") // only a warning, as TCP still answers
 	run(t, first, "nft delete table ip wall; "+fmt.Sprintf(wall, "ip saddr "+second.node.Addr.String()))
 	comesToSay(t, first, "crm health --check", "takes other clients")
 	run(t, first, "crm health --check; nft delete table ip wall")

@@ -109,14 +109,14 @@ func (p officePair) adopt(v officeService) {
 	p.say(p.b, apply, "crm cluster drill "+v.name)
 }
 
-var advisedUpdate = regexp.MustCompile(`(crm template service --update name=\w+) dirs=[^"]+`)
+var advisedUpdate = regexp.MustCompile(`(crm template service --update name=\w+) dirs=\S+`)
 
 // followHealth answers each warning once.
 func (p officePair) followHealth() {
 	output := p.say(p.a, "! crm health --check", "/home/clerk/mail", "/var/lib/bind", "/var/lib/php/sessions",
 		"/etc/default/isc-dhcp-server", "crm cluster copy")
 	p.say(p.a, "! crm cluster drill --yes dns", "would not fail over")
-	for _, command := range advisedUpdate.FindAllStringSubmatch(strings.Join(strings.Fields(output), " "), -1) {
+	for _, command := range advisedUpdate.FindAllStringSubmatch(output, -1) {
 		p.say(p.a, command[0]+" --yes")
 		p.say(p.b, command[1]+" --yes")
 	}

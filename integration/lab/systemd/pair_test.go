@@ -22,7 +22,7 @@ func TestTwoMachines(t *testing.T) {
 	s.play(t, "reboot of the idle machine", s.unnoticed(func(t *testing.T, active *machine) { shutDown("reboot")(t, idle(active)) }))
 	s.play(t, "power cut of the idle machine", s.unnoticed(func(t *testing.T, active *machine) {
 		idle(active).switchOff()
-		until(t, active, "crm status | grep 'without proof'")
+		until(t, active, "crm status | grep 'Pair: alone; . is unreachable'")
 		switchOn(t, idle(active))
 	}))
 	s.play(t, "power cut of the active machine", func(t *testing.T, active *machine) {
