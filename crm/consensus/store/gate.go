@@ -86,6 +86,7 @@ type gate struct {
 	broken       bool                       // the store has failed: nothing may be sent any more
 	resignedTerm uint64                     // this node sends no heartbeats for this term or older ones
 	asked        uint64                     // the newest term for which this node has asked for pre-votes
+	askedAt      time.Duration              // when it last went on with that campaign
 	unrecorded   time.Duration              // see Store.UnrecordedLease
 	yieldUntil   time.Duration              // until when another candidate goes first; see yield.go
 }
@@ -184,9 +185,7 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 		}
 		g.intercept(rpc, func(r raft.RPCResponse) raft.RPCResponse {
 			if v, ok := r.Response.(*raft.RequestPreVoteResponse); ok && v.Granted && !g.rules.noYield {
-				g.mu.Lock()
-				g.notePreVote(g.clock(), raft.ServerID(c.ID), c.Term)
-				g.mu.Unlock()
+				v.Granted = g.confirmPreVote(raft.ServerID(c.ID), c.Term)
 			}
 			return r
 		})

@@ -1,10 +1,6 @@
 package store
 
-import (
-	"time"
-
-	"github.com/hashicorp/raft"
-)
+import "github.com/hashicorp/raft"
 
 // This file makes elections quick: of several candidates only one goes on.
 //
@@ -12,19 +8,29 @@ import (
 // get all pre-votes, each votes for itself, and a whole election time-out is lost. By then the
 // leases of healthy nodes have ended. So a voter that has given its pre-vote to another node waits a
 // little before it becomes a candidate itself. It lets those go first that asked before it did. Among
-// those that asked at the same time, the one with the lowest raft id goes first.
+// those that asked at the same time, the one with the lowest raft id goes first. If
+// that one's request comes only after the other has voted for itself, it is refused.
 
 // yieldSlots is how long such a voter waits, in units of Timing.Slot. The answer to a pre-vote and the request for the
 // vote each take less than one.
 const yieldSlots = 3
 
-// notePreVote makes this voter wait for a candidate that has got its pre-vote, if that candidate goes first. The caller holds the
-// lock.
-func (g *gate) notePreVote(now time.Duration, candidate raft.ServerID, term uint64) {
+// confirmPreVote reports whether a pre-vote that raft has granted stands. If the candidate goes first, this voter waits for it.
+// A refusal lasts only until this node's own request for the vote has had time to arrive, as that may have been lost.
+func (g *gate) confirmPreVote(candidate raft.ServerID, term uint64) bool {
+	_, _, reached, _ := g.followedLeader()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.clock()
+	hasVotedForItself := term == g.asked && term == reached
+	if hasVotedForItself && now < g.askedAt+yieldSlots*g.timing.Slot {
+		return false
+	}
 	goesFirst := term > g.asked || candidate < g.self
 	if term > g.voter.Floor() && goesFirst { // Floor is the newest term in which this voter has voted
 		g.yieldUntil = now + yieldSlots*g.timing.Slot
 	}
+	return true
 }
 
 // awaitTurn waits while another candidate goes first. It returns false if this node must not go on: another
@@ -34,7 +40,7 @@ func (g *gate) awaitTurn(term uint64) bool {
 		g.mu.Lock()
 		wait, decided := g.yieldUntil-g.clock(), term <= g.voter.Floor()
 		if wait <= 0 && !decided {
-			g.asked = max(g.asked, term)
+			g.asked, g.askedAt = max(g.asked, term), g.clock()
 		}
 		g.mu.Unlock()
 		if wait <= 0 || decided || !g.sleep(wait) {
