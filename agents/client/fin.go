@@ -16,19 +16,7 @@ import (
 // can then see in the IPVS director's connection table which of the two arrived. The server accepts no connection, because the
 // handshake is never completed. It also works on a real server, which has the address on lo. It needs CAP_NET_RAW.
 func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
-	var dialer net.Dialer
-	if IsLocal(server.Addr()) {
-		own, err := localAddressNear(server.Addr())
-		if err != nil {
-			return netip.AddrPort{}, err
-		}
-		dialer.LocalAddr = &net.IPAddr{IP: own.IP.AsSlice()}
-		dialer.Control = func(_, _ string, c syscall.RawConn) (err error) {
-			failure := c.Control(func(fd uintptr) { err = bindToDevice(int(fd), own.Device) })
-			return errors.Join(failure, err)
-		}
-	}
-	conn, err := dialer.Dial("ip:6", server.Addr().String())
+	conn, err := dialRaw(server.Addr())
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
@@ -43,6 +31,35 @@ func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
 		}
 	}
 	return client, nil
+}
+
+// closeAtDirector sends a FIN for a handshake that has been given up. IPVS ignores a reset in that state, and would count the
+// connection as active for a minute, so that its scheduler avoids the real server. Only that count depends on the FIN, so errors
+// are ignored.
+func closeAtDirector(client, server netip.AddrPort) {
+	conn, err := dialRaw(server.Addr())
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	_, _ = conn.Write(segment{client, server, flagFIN | flagACK}.header(rand.Uint32()))
+}
+
+// dialRaw returns a socket for TCP segments. They leave through the NIC, even if this machine has the address on lo.
+func dialRaw(server netip.Addr) (net.Conn, error) {
+	var dialer net.Dialer
+	if IsLocal(server) {
+		own, err := localAddressNear(server)
+		if err != nil {
+			return nil, err
+		}
+		dialer.LocalAddr = &net.IPAddr{IP: own.IP.AsSlice()}
+		dialer.Control = func(_, _ string, c syscall.RawConn) (err error) {
+			failure := c.Control(func(fd uintptr) { err = bindToDevice(int(fd), own.Device) })
+			return errors.Join(failure, err)
+		}
+	}
+	return dialer.Dial("ip:6", server.String())
 }
 
 // header encodes a TCP header without options (RFC 9293). The checksum code serves both IPv4 and IPv6.

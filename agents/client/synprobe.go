@@ -42,6 +42,7 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 	if probe.client, err = connect(socket, own, probe.server); err != nil {
 		return Answer{}, err
 	}
+	defer closeAtDirector(probe.client, probe.server)
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = nic.SetReadDeadline(time.Now()) })()

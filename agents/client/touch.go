@@ -20,12 +20,26 @@ var errNoAnswer = errors.New("no answer")
 // Touch reports whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
 // the server neither logs it nor counts a failed login.
 func Touch(ctx context.Context, at netip.AddrPort) error {
+	_, err := touch(ctx, at)
+	return err
+}
+
+// TouchForwarded is [Touch] for a port that IPVS forwards. With CAP_NET_RAW, it leaves no active connection on the director.
+func TouchForwarded(ctx context.Context, at netip.AddrPort) error {
+	client, err := touch(ctx, at)
+	if err == nil {
+		closeAtDirector(client, at)
+	}
+	return err
+}
+
+func touch(ctx context.Context, at netip.AddrPort) (client netip.AddrPort, _ error) {
 	dialer := net.Dialer{Timeout: connectTimeout, KeepAlive: -1, Control: halfopen.Control}
 	conn, err := dialer.DialContext(ctx, "tcp", at.String())
 	if err != nil {
-		return withoutAddresses(err)
+		return client, withoutAddresses(err)
 	}
-	return conn.Close()
+	return conn.LocalAddr().(*net.TCPAddr).AddrPort(), conn.Close()
 }
 
 // withoutAddresses drops the addresses, which the caller knows.

@@ -71,7 +71,7 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 	case isRealServer:
 		return probeThroughDirector(ctx, to, p)
 	case !p.UDP:
-		err = client.Touch(ctx, at)
+		err = touch(ctx, a, at)
 	case spec.Kind == check.UDP && !spec.Expect.Empty():
 		sender, err = client.Exchange(ctx, at, spec.Send, spec.Expect.Match)
 	case spec.Kind == check.DNS || p.Number == dnsPort:
@@ -88,6 +88,15 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 		return readiness.Reply{Outcome: readiness.Accepted, Sender: sender}
 	}
 	return readiness.Reply{Outcome: readiness.Accepted}
+}
+
+// touch tries a TCP port, at the virtual IP or at a node's own address.
+func touch(ctx context.Context, a readiness.Address, at netip.AddrPort) error {
+	isForwarded := at.Addr() == a.Address && slices.ContainsFunc(virtualServices(a), samePort(readiness.Port{Number: at.Port()}))
+	if isForwarded {
+		return client.TouchForwarded(ctx, at)
+	}
+	return client.Touch(ctx, at)
 }
 
 // probeThroughDirector probes from an LVS real server. That has the virtual IP locally, so a plain connection would stay on it.
@@ -142,7 +151,7 @@ func (c *Checker) visit(ctx context.Context, req visitRequest) ([]client.Answer,
 			answers[i].Port = q.Port
 			if q.HTTP || q.TLS {
 				answers[i] = client.Ask(ctx, a.Address, q)
-			} else if err := client.Touch(ctx, netip.AddrPortFrom(a.Address, q.Port)); err != nil {
+			} else if err := touch(ctx, a, netip.AddrPortFrom(a.Address, q.Port)); err != nil {
 				answers[i].Refusal = err.Error()
 			}
 		})

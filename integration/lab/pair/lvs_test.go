@@ -63,6 +63,8 @@ func TestDirectors(t *testing.T) {
 	m.removeAndAddServer(client, servers)
 	m.checkStandby()
 	home, _ := m.roles()
+	m.run(home, "crm lvs doctor")
+	m.until(home, "crm lvs list -n -c > /run/table; ! grep SYN_RECV /run/table") // the scheduler would count the cluster's own probes
 	began := time.Now()
 	m.driver().Drill(m.a, "")
 	m.driver().AtHome(home, address)

@@ -161,7 +161,7 @@ func runTrial(ctx context.Context, t Trial) TrialResult {
 	var wait sync.WaitGroup
 	for range r.Times {
 		wait.Go(func() {
-			err := client.Touch(ctx, t.To)
+			err := client.TouchForwarded(ctx, t.To)
 			if err == nil {
 				return
 			}
