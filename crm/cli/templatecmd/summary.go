@@ -83,7 +83,8 @@ func (s *session) awaitServing(ctx context.Context, site template.Site) (c forec
 	defer cancel()
 	wake.Until(waiting, 500*time.Millisecond, func() bool {
 		c = s.conditionsOf(ctx, site)
-		return !isUnmet(c.Serving)
+		mayStillListen := c.Serving.Status == forecast.ConditionNotChecked && site.ClientPorts != nil
+		return !isUnmet(c.Serving) && !mayStillListen
 	})
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"time"
 
 	"systole/agents/check"
 	"systole/agents/footprint"
@@ -13,6 +14,7 @@ import (
 	"systole/agents/ipvs/table"
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
+	"systole/crm/view/lists"
 	"systole/resources/plaintext"
 	"systole/resources/servers"
 )
@@ -28,6 +30,7 @@ type socket struct {
 	owner owner
 	// atAddress is true if the socket receives packets for the virtual IP: it is bound to that address or to a wildcard.
 	atAddress bool
+	ofProxy   bool // its program is one of the [proxies]
 }
 
 // owner classifies the program behind a socket. The greater the value, the likelier it is that clients of the address use it.
@@ -50,11 +53,21 @@ func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readin
 
 func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Port, error) {
 	a, err := c.address(ctx, resource)
-	return slices.DeleteFunc(clientPorts(a, c.layout()), func(p readiness.Port) bool { return p.UDP }), err
+	return slices.DeleteFunc(choosePorts(a, socketsOf(a, c.layout()), virtualServices(a)), func(p readiness.Port) bool { return p.UDP }), err
 }
 
-func clientPorts(a readiness.Address, l *layout) []readiness.Port {
-	var sockets []socket
+// clientPorts returns the ports of an address that has been on this node for some time.
+func clientPorts(a readiness.Address, sockets []socket, age time.Duration) []readiness.Port {
+	if ownServerMayFollow := a.Behind != nil && age < warmUp; ownServerMayFollow {
+		sockets = slices.DeleteFunc(sockets, socket.isBystander)
+	}
+	return choosePorts(a, sockets, virtualServices(a))
+}
+
+// isBystander reports whether the socket is that of a program outside the cluster, which probably serves for no other.
+func (s socket) isBystander() bool { return s.owner == unmanaged && !s.ofProxy && !isWebPort(s.Port) }
+
+func socketsOf(a readiness.Address, l *layout) (sockets []socket) {
 	for _, listener := range footprint.Sockets() {
 		sockets = append(sockets, socketOf(listener, a.VirtualIP, l.running, l.vips))
 	}
@@ -63,13 +76,13 @@ func clientPorts(a readiness.Address, l *layout) []readiness.Port {
 		s.UDP = true
 		sockets = append(sockets, s)
 	}
-	return choosePorts(a, sockets, virtualServices(a))
+	return sockets
 }
 
 // socketOf classifies a listener by how likely it is to serve the clients of thisVIP. vips are all virtual IPs of the cluster.
 func socketOf(l footprint.Listener, thisVIP readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
-	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
+	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}, ofProxy: slices.Contains(proxies, l.Program)}
 	s.atAddress = l.Blocks(netip.AddrPortFrom(thisVIP.Address, s.Number))
 	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
 		return s // fail2ban would shut out a node that keeps connecting to SSH
@@ -85,7 +98,7 @@ func socketOf(l footprint.Listener, thisVIP readiness.VirtualIP, running []readi
 		return slices.ContainsFunc(owners, func(resource string) bool { return slices.Contains(vip.Behind, resource) })
 	}
 	switch bound := l.Addr.Addr() == thisVIP.Address; {
-	case isTiedToOwner(thisVIP), bound && owners == nil && slices.Contains(proxies, l.Program):
+	case isTiedToOwner(thisVIP), bound && owners == nil && s.ofProxy:
 		s.owner = behindAddress
 	case bound && !slices.ContainsFunc(vips, isTiedToOwner):
 		s.owner = boundToAddress
@@ -147,10 +160,12 @@ func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Port) (ports []readiness.Port) {
 	open := slices.DeleteFunc(slices.Clone(sockets), func(s socket) bool { return !s.atAddress })
 	known := slices.Concat(forwarded, checkedPorts(a), guessPorts(open))
+	isLikely := func(p readiness.Port) bool { return p.Certainty >= readiness.Likely }
 	if a.Ports != nil {
 		known = listedPorts(a.Ports, known, open)
+	} else if forwarded != nil { // the director's other programs are not the service
+		known = lists.Filter(known, isLikely)
 	}
-	isLikely := func(p readiness.Port) bool { return p.Certainty >= readiness.Likely }
 	if a.Ports == nil && !slices.ContainsFunc(known, isLikely) { // the server may listen on the wrong address
 		known = append(known, guessPorts(slices.DeleteFunc(sockets, func(s socket) bool { return s.owner != behindAddress || s.UDP }))...)
 	}

@@ -40,6 +40,7 @@ func TestPortsOfAnAddress(t *testing.T) {
 		"port 80 port 2049 port 8008!":            {VirtualIP: nfs, Checks: checked("/primary port=9000", true)},
 		"port 80 port 2049 UDP port 8008!":        {VirtualIP: nfs, Checks: checked("dns:example.org", false)},
 		"UDP port 53! port 80 port 81! port 2049": {VirtualIP: nfs, Directors: director},
+		"UDP port 53! port 80 port 81! port 3306": {Directors: director},
 		"port 80 port 3306 port 9100?":            {},
 		"port 80!":                                {VirtualIP: readiness.VirtualIP{Ports: []uint16{80, 443}}, AwaitsTLS: true},
 		"port 80! port 443!":                      {VirtualIP: readiness.VirtualIP{Ports: []uint16{80, 443}}},
@@ -59,7 +60,7 @@ func TestPortsOfAnAddress(t *testing.T) {
 
 func TestDefaultPortBesideACheckOfAnother(t *testing.T) {
 	a := readiness.Address{Checks: map[uint16]readiness.OwnCheck{80: {Text: "tcp port=6379"}}}
-	sockets := []socket{{readiness.Port{Number: 6379}, behindAddress, true}}
+	sockets := []socket{{Port: readiness.Port{Number: 6379}, owner: behindAddress, atAddress: true}}
 	if got, want := named(choosePorts(a, sockets, nil)), "port 6379"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -78,17 +79,33 @@ func TestOwnerOutranksBoundAddress(t *testing.T) {
 }
 
 func TestNeighbourOutsideTheCluster(t *testing.T) {
-	tcp := func(number uint16, o owner) socket { return socket{readiness.Port{Number: number}, o, true} }
-	udp := func(number uint16, o owner) socket { return socket{readiness.Port{Number: number, UDP: true}, o, true} }
+	open := func(p readiness.Port, o owner) socket { return socket{Port: p, owner: o, atAddress: true} }
+	tcp := func(number uint16, o owner) socket { return open(readiness.Port{Number: number}, o) }
+	udp := func(number uint16, o owner) socket { return open(readiness.Port{Number: number, UDP: true}, o) }
 	others := []socket{tcp(53, boundToAddress), udp(53, boundToAddress), udp(123, boundToAddress), tcp(9100, unmanaged)}
 	for want, sockets := range map[string][]socket{
 		"port 25":             append(others, tcp(25, behindAddress)),
 		"UDP port 67":         append(others, udp(67, behindAddress)),
 		"port 53 UDP port 53": others,
-		"port 6379":           {{readiness.Port{Number: 6379}, behindAddress, false}}, // only on loopback
+		"port 6379":           {{Port: readiness.Port{Number: 6379}, owner: behindAddress}}, // only on loopback
 	} {
 		if got := named(choosePorts(readiness.Address{}, sockets, nil)); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// A unit is active before its server listens. Meanwhile, another program's answer says nothing about it.
+func TestStartingUnitHasNoBystandersPort(t *testing.T) {
+	a := readiness.Address{VirtualIP: readiness.VirtualIP{Address: netip.MustParseAddr("192.0.2.7"), Behind: []string{"app"}}}
+	for age, want := range map[time.Duration]string{time.Second: "port 8080?", time.Minute: "port 3306 port 8080?"} {
+		var sockets []socket
+		for number, program := range map[uint16]string{3306: "mariadbd", 8080: "docker-proxy"} {
+			l := footprint.Listener{Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), number), Program: program}
+			sockets = append(sockets, socketOf(l, a.VirtualIP, nil, nil))
+		}
+		if got := named(clientPorts(a, sockets, age)); got != want {
+			t.Errorf("after %v: got %s, want %s", age, got, want)
 		}
 	}
 }
