@@ -82,9 +82,18 @@ func (in *Incident) add(p problem.Problem) {
 		at = 0
 	}
 	in.Causes = slices.Insert(in.Causes, at, p)
-	if p.Severity == in.Severity && !p.Since.IsZero() && (in.Since.IsZero() || p.Since.Before(in.Since)) {
+	if in.beganWith(p) {
 		in.Since = p.Since
 	}
+}
+
+// beganWith reports whether p shows that the incident began earlier. An old warning of another kind does not.
+func (in Incident) beganWith(p problem.Problem) bool {
+	if p.Severity != in.Severity || p.Since.IsZero() {
+		return false
+	}
+	sameEvent := p.Severity == problem.Critical || p.Kind == in.Kind || in.Since.Sub(p.Since) < sameIncidentWindow
+	return in.Since.IsZero() || sameEvent && p.Since.Before(in.Since)
 }
 
 // isLikelyRootCause reports whether a problem is a fault of a machine or a disk that appeared along with the incident.

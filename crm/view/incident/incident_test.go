@@ -95,6 +95,15 @@ func TestGroup(t *testing.T) {
 	}
 }
 
+func TestOldWarningDoesNotAgeAnIncident(t *testing.T) {
+	degraded := after(-time.Second, warning(problem.Degraded, "db-disk", "db is degraded", "db-disk"))
+	outdated := after(-time.Hour, warning(problem.Outdated, "db", "db needs an update", "db-unit"))
+	all := Group([]problem.Problem{after(0, offline), degraded, outdated})
+	if len(all) != 1 || all[0].Kind != problem.NodeOffline || !all[0].Since.Equal(degraded.Since) {
+		t.Errorf("want one incident since %v, got %+v", degraded.Since, all)
+	}
+}
+
 func TestText(t *testing.T) {
 	in := Group([]problem.Problem{silent, broken, failed})[0]
 	want := `CRITICAL: db may be down: a is not
