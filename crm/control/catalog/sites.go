@@ -116,11 +116,12 @@ func constraintIDs(s *status.Status) map[string]bool {
 // Outdated reports whether the service was set up by version 1 or 2 of the template lamp-pair, which did not record their version
 // yet. A package upgrade does not update the web server of such a site.
 func (v Service) Outdated() bool {
-	if v.Site != Lamp {
+	if v.Site != Lamp || !hasLampLayout(v.s) {
 		return false
 	}
-	group, found := v.s.Resource(Lamp.Group())
-	return found && group.Meta[EditionMeta] == "" && hasLampLayout(v.s)
+	db, _ := v.s.Resource(Lamp.ID(Database))
+	group := &v.s.Resources[v.s.Top(db.Index)] // the owner may have given its name to another group
+	return group.ID == Lamp.Group() && group.Meta[EditionMeta] == ""
 }
 
 // LacksStandby reports whether the template service has been applied on one machine only.

@@ -10,10 +10,12 @@ import (
 func TestOutdatedSite(t *testing.T) {
 	const site = "primitive db ocf:systole:Dummy params datadir=/srv/site/mysql\ngroup site db"
 	const ofTemplate = "\nlocation site-place site 0: a"
+	const anotherSite = "\nprimitive x ocf:systole:Dummy\ngroup site x"
 	for text, want := range map[string]string{
 		site:              "none",
 		site + ofTemplate: `run "crm template lamp-pair --update" on the active machine`,
-		site + " meta template-edition=3" + ofTemplate: "none",
+		site + " meta template-edition=3" + ofTemplate:                                                               "none",
+		strings.Replace(site, "group site", "group blog", 1) + " meta template-edition=3" + anotherSite + ofTemplate: "none",
 	} {
 		root := settled(configured(t, threeNodes(t), text))
 		if got := listed(Find(Facts{Now: now, Status: status.Unpack(root, now)})); !strings.Contains(got, want) {
