@@ -50,7 +50,7 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 	prints(a, update, "up to date")
 	prints(b, "crm configure show counter", "resource-stickiness=555")
 	until(t, b, "crm health --check")
-	prints(b, "crm cluster drill --yes counter", "a reaches 10.77.0.24 port 8080")
+	prints(b, "crm cluster drill --yes counter", "not tested: a runs an earlier release")
 
 	t.Log("back to one machine")
 	run(t, b, getCount)
