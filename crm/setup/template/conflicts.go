@@ -95,8 +95,11 @@ func (p *Planner) sharesCluster() bool {
 
 func (p *Planner) checkNames() {
 	remedy := "rename the existing resource with crm configure rename"
-	if p.Template.allowsSeveralSites() {
+	switch {
+	case p.Template.allowsSeveralSites():
 		remedy = "choose another name with name=NAME"
+	case p.sharesCluster(): // health and --update find the other site by its names
+		remedy = "two sites without a name cannot share a cluster, so put this one on other machines"
 	}
 	for _, id := range p.IDs("primitive", "group", "clone", "rsc_template") {
 		if p.Cluster.Has(id) {

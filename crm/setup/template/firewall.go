@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/agents/check"
+	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
 )
 
@@ -54,7 +55,8 @@ func (s Site) FirewallAdvice(c Cluster) string {
 	if s.Directors.Nodes != nil {
 		advice += "A director's firewall needs further rules; see \"Firewalls\" in lvs.md. \"crm lvs doctor\" tests them.\n"
 	}
-	if slices.Contains(ports, "80/tcp") && !slices.Contains(ports, "443/tcp") {
+	servesEveryPort := s.Template.Name != catalog.LVSTemplate
+	if servesEveryPort && slices.Contains(ports, "80/tcp") && !slices.Contains(ports, "443/tcp") {
 		advice += "For HTTPS, open 443/tcp in the same way.\n"
 	}
 	for _, node := range s.Members() {

@@ -115,7 +115,7 @@ func (d *diagnosis) checkService(director *Facts, s Service) {
 	vip := s.Addr.Addr()
 	d.checkARPClaims(director, vip)
 	for _, server := range s.Down {
-		d.report(ServerDown, director.Node, "a real server of "+s.Service+" fails its check: "+server, "repair the server or its check")
+		d.report(ServerDown, director.Node, "a real server of "+s.Service+" fails its check: "+server, "repair the server or its check, or open the port in the server's firewall")
 	}
 	if !slices.ContainsFunc(s.Servers, func(r RealServer) bool { return r.Weight > 0 }) {
 		d.report(NoServer, director.Node, s.Service+" has no server that takes connections", "repair or undrain a real server; crm lvs status lists them")

@@ -22,7 +22,8 @@ func TestFirewallAdvice(t *testing.T) {
 			"firewall-cmd --permanent --add-port=53/tcp --add-port=53/udp && firewall-cmd --reload\n",
 		},
 		"vip address=192.0.2.10 service=none check=none":           {"on the server's ports.\n"},
-		"lvs-pair address=192.0.2.10 servers=192.0.2.21":           {"other director on 8848/udp.\n", "For HTTPS, open 443/tcp"},
+		"lvs-pair address=192.0.2.10 servers=192.0.2.21":           {"other director on 8848/udp.\n", "tests them.\nOn a"},
+		"vip address=192.0.2.10 service=none check=/":              {"For HTTPS, open 443/tcp"},
 		"lvs-pair address=192.0.2.10 servers=192.0.2.21 port=8443": {"ufw allow 8443/tcp && ufw allow 8848/udp\n    sed "},
 		"lvs-pair address=192.0.2.10 servers=192.0.2.21 forward=masq gateway=192.0.2.254": {
 			"-A ufw-before-input -d 192.0.2.10 -p tcp --dport 80 -m conntrack --ctstate INVALID -j ACCEPT' /etc/ufw/before.rules\n",
