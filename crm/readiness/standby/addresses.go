@@ -226,7 +226,8 @@ func isOlderRelease(err error) bool { return api.ExitCode(err) == api.CodeProtoc
 
 // observe has the prober try all client ports, and examines further those that do not answer.
 func (h *localAddress) observe(ctx context.Context) ([]readiness.Observation, error) {
-	ports := withHistory(h.ports, clientPorts(h.Address, socketsOf(h.Address, h.layout()), time.Since(h.arrived)))
+	sockets := socketsOf(h.Address, h.layout())
+	ports := withHistory(notTakenOver(h.ports, sockets), clientPorts(h.Address, sockets, time.Since(h.arrived)))
 	replies := make([]readiness.Reply, len(ports))
 	if h.Prober != "" {
 		switch got, err := h.probeFrom(ctx, h.Prober, ports); {

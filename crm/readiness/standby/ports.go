@@ -59,7 +59,7 @@ func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Po
 // clientPorts returns the ports of an address that has been on this node for some time.
 func clientPorts(a readiness.Address, sockets []socket, age time.Duration) []readiness.Port {
 	if ownServerMayFollow := a.Behind != nil && age < warmUp; ownServerMayFollow {
-		sockets = slices.DeleteFunc(sockets, socket.isBystander)
+		sockets = slices.DeleteFunc(slices.Clone(sockets), socket.isBystander)
 	}
 	return choosePorts(a, sockets, virtualServices(a))
 }
@@ -253,4 +253,13 @@ func withHistory(before, now []readiness.Port) []readiness.Port {
 		}
 	}
 	return all
+}
+
+// notTakenOver returns the ports without the guessed ones whose socket belongs to another service, such as a web server that the
+// cluster has adopted since.
+func notTakenOver(ports []readiness.Port, sockets []socket) []readiness.Port {
+	return lists.Filter(ports, func(p readiness.Port) bool {
+		isOfAnother := func(s socket) bool { return s.owner == unrelated && s.atAddress && samePort(p)(s.Port) }
+		return p.Certainty == readiness.Declared || !slices.ContainsFunc(sockets, isOfAnother)
+	})
 }

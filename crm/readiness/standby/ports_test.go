@@ -122,6 +122,17 @@ func TestDeadServerKeepsItsPort(t *testing.T) {
 	}
 }
 
+func TestAdoptedServerTakesItsPortAway(t *testing.T) {
+	before := []readiness.Port{{Number: 80, Certainty: readiness.Likely}, {Number: 443, Certainty: readiness.Declared}, {Number: 5672}}
+	var ofShop []socket
+	for _, p := range before[:2] {
+		ofShop = append(ofShop, socket{Port: p, owner: unrelated, atAddress: true})
+	}
+	if got, want := named(notTakenOver(before, ofShop)), "port 443! port 5672?"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // "ufw limit" rejects the sixth connection in 30 s.
 func TestProbesStayBelowTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
