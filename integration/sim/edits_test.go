@@ -70,7 +70,7 @@ var edits = []edit{
 	{"A6 an auxiliary stops by itself", "node/giveup.go", "b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
 	{"A7 nothing is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "true", unconfirmed},
 	{"A7 what was taken is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "false", farmStory("a_replaced_director")},
-	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},
+	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", "crm/consensus/store.TestAuxiliarySavesNoDiscardedConfiguration"},
 	{"auxiliaries wait for the peer", "consensus/store/alone.go", " && !s.IsAuxiliary(nodeOf(from))", "", farmStory("a_lone_boot")},
 	{"a branch waits for auxiliaries", "control/controller/nodes.go", "c.apart && slices.Contains(c.auxiliaries, name)", "false", farmStory("a_takeover")},
 	{"a branch plans for auxiliaries", "control/pair/input.go", "append([]string{s.Peer}, auxiliaries...)", "append([]string{s.Peer}, auxiliaries[:0]...)", "crm/control/pair.TestBranchLeavesAuxiliariesAlone"},
