@@ -133,6 +133,8 @@ func (p officePair) fixBrokersName() {
 }
 
 func (p officePair) reinstallDatabase() {
+	// Debian's server listens only on loopback, of which health would warn.
+	p.everywhere(p.t, `printf '[mysqld]\nbind-address = 0.0.0.0\n' >/etc/mysql/mariadb.conf.d/90-listen.cnf`)
 	// The first boot has enabled the socket, which would start the server in place of the cluster.
 	p.everywhere(p.t, "systemctl disable --now mariadb.socket; systemctl restart mariadb")
 	p.adopt(officeService{name: "db", address: "10.77.0.26", answers: "units=mariadb"})
