@@ -166,3 +166,33 @@ func TestProbesShowWhatALinkLoses(t *testing.T) {
 		eventually(t, a, "the link is "+string(want), func() bool { return a.Peer("b").Links[0].State == want })
 	}
 }
+
+// A firewall that is being reloaded drops what comes in for a moment. The peer's heartbeats still leave, so only TCP shows the end.
+func TestUDPIsProbedWhenTCPWorksAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
+	t.Parallel()
+	ca := newTestCA(t)
+	b, _ := meshOf(t, ca.node("b"), nil)
+	s := open(t, ca.node("a"))
+	w := &faulty{Wire: s}
+	w.state.Store(LinkUp)
+	a := OpenMesh(w, MeshOptions{Name: "a", Own: []string{s.Addr()}, Peers: map[string][]string{"b": b.Own()}})
+	defer a.Close()
+	is := func(want LinkState) func() bool {
+		return func() bool { return a.Peer("b").Links[0].State == want }
+	}
+	eventually(t, a, "the link is up", is(LinkUp))
+	w.state.Store(LinkDown)
+	eventually(t, a, "the link is down", is(LinkDown))
+
+	time.Sleep(a.probeDelay(a.peers["b"], 1) + probeSingle/5) // the next regular round is then far away
+	w.state.Store(LinkUp)
+	a.mu.Lock()
+	a.peers["b"].links[0].redial()
+	a.mu.Unlock()
+	if !waittest.Within(probeSingle*3/5, 10*time.Millisecond, is(LinkUp)) {
+		t.Errorf("the link is still in the state %q", a.Peer("b").Links[0].State)
+	}
+}

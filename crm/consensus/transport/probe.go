@@ -317,10 +317,14 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 	note := func(r result) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if call.Err() == nil {
-			defer m.notifyIfChanged(p, l, p.state(l))
-			l.stream = r
+		if call.Err() != nil {
+			return
 		}
+		defer m.notifyIfChanged(p, l, p.state(l))
+		if r == passed && p.state(l) == LinkDown {
+			wake.Nudge(l.probeNow) // UDP has probably returned too, and must not look blocked until the next round
+		}
+		l.stream = r
 	}
 	if supportsProbes {
 		dialling, cancel := context.WithTimeout(call, wait)
