@@ -148,6 +148,17 @@ func TestPairSurvivesEachPowerCut(t *testing.T) {
 	})
 }
 
+// A machine that is alone greets its returning peer before raft has told that one its term, which is far ahead.
+func TestSurvivorLeadsAboveEveryTermThatItHasAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		a.powerOff()
+		b.permit.Hello(lease.Hello{DC: a.name, Term: 1 << 30})
+		b.reaches(pair.Alone)
+		c.runsOn("db", b.name)
+	})
+}
+
 func TestPairLeavesInGoodOrder(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
 		c, a, b := names.couple(t, noFencing...)

@@ -29,10 +29,13 @@ func randomTermLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 // GoAlone makes this disconnected node the only voter and has it elect itself. The others stay as non-voters. The entries
 // are written atomically with the new configuration. Never call it without proof that the other voter cannot do the same.
 //
+// acknowledged is the newest term of a DC that this node has heard, even if raft has not. The node refuses orders of older
+// terms, also its own, so the new term is higher.
+//
 // Raft changes its configuration only on a leader, or from a leader's message. So the gate injects such a message.
-func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
+func (s *Store) GoAlone(ctx context.Context, acknowledged uint64, entries ...command.Entry) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.id), Addr: s.gate.EncodePeer(s.id, s.gate.LocalAddr())}
-	request := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + randomTermLeap()}
+	request := raft.AppendEntriesRequest{RPCHeader: header, Term: max(s.raft.CurrentTerm(), acknowledged) + randomTermLeap()}
 	enterTerm := request
 	if err := s.gate.injectRPC(ctx, &enterTerm); err != nil { // raft becomes a follower, so the log stops growing
 		return fmt.Errorf("cannot continue alone: %w", err)

@@ -17,7 +17,7 @@ import (
 func (n *node) goAlone(entries ...command.Entry) {
 	n.c.t.Helper()
 	n.SetDisconnected(true)
-	if err := n.GoAlone(n.c.t.Context(), entries...); err != nil {
+	if err := n.GoAlone(n.c.t.Context(), 0, entries...); err != nil {
 		n.c.t.Fatal(err)
 	}
 	synctest.Wait() // raft never answers a barrier if it stops at that very moment

@@ -31,7 +31,8 @@ func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced
 			return err
 		}
 		defer wake.Nudge(p.wakeup)
-		return p.cfg.Store.GoAlone(ctx, entries...)
+		_, acknowledged := p.cfg.Permit.DC()
+		return p.cfg.Store.GoAlone(ctx, acknowledged, entries...)
 	})
 }
 
