@@ -187,7 +187,13 @@ func TestUDPIsProbedWhenTCPWorksAgain(t *testing.T) {
 	w.state.Store(LinkDown)
 	eventually(t, a, "the link is down", is(LinkDown))
 
-	time.Sleep(a.probeDelay(a.peers["b"], 1) + probeSingle/5) // the next regular round is then far away
+	betweenRounds := func() bool {
+		untilNext := a.probeDelay(a.peers["b"], 1)
+		return untilNext > probeSingle*7/10 && untilNext < probeSingle*9/10
+	}
+	if !waittest.Within(time.Minute, 10*time.Millisecond, betweenRounds) {
+		t.Fatal("the moment after a round of probes was missed")
+	}
 	w.state.Store(LinkUp)
 	a.mu.Lock()
 	a.peers["b"].links[0].redial()
