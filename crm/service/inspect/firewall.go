@@ -63,10 +63,12 @@ type VirtualService struct {
 	Address  netip.AddrPort
 	// Masqueraded are the real servers whose replies pass through the director.
 	Masqueraded []netip.AddrPort
+	// DirectorIsClient is true if programs on the director connect to the service, as WordPress does to its own site.
+	DirectorIsClient bool
 }
 
 // DirectorCommands returns the rules that a director needs besides open ports. Connection tracking keeps no entry for a
-// connection that IPVS forwards, so it treats the client's FIN and a masqueraded server's replies as invalid.
+// connection that IPVS forwards, so it treats the client's FIN as invalid, and also the replies that reach the director.
 func (f Firewall) DirectorCommands(services ...VirtualService) (commands []string) {
 	for _, s := range services {
 		switch f {
@@ -86,11 +88,16 @@ func (f Firewall) DirectorCommands(services ...VirtualService) (commands []strin
 }
 
 func (s VirtualService) ufwCommands() (commands []string) {
-	const insert = "sed -i '/^# End required lines/a -A ufw%s-before-input -d %s -p tcp --dport %d" +
-		" -m conntrack --ctstate INVALID -j ACCEPT' /etc/ufw/before%[1]s.rules"
-	if s.Protocol == "tcp" {
+	accept := func(match string) {
+		const insert = "sed -i '/^# End required lines/a -A ufw%s-before-input %s -j ACCEPT' /etc/ufw/before%[1]s.rules"
 		suffix := map[string]string{"ipv6": "6"}[family(s.Address)]
-		commands = []string{fmt.Sprintf(insert, suffix, s.Address.Addr(), s.Address.Port())}
+		commands = append(commands, fmt.Sprintf(insert, suffix, fmt.Sprintf(match, s.Address.Addr(), s.Address.Port())))
+	}
+	if s.Protocol == "tcp" {
+		accept("-d %s -p tcp --dport %d -m conntrack --ctstate INVALID")
+	}
+	if s.DirectorIsClient {
+		accept("-s %s -p tcp --sport %d ! --syn")
 	}
 	for _, r := range s.Masqueraded {
 		commands = append(commands, fmt.Sprintf("ufw route allow proto %s from %s port %d", s.Protocol, r.Addr(), r.Port()))
@@ -105,8 +112,17 @@ func (s VirtualService) firewalldCommands() (commands []string) {
 		commands = append(commands, fmt.Sprintf(permanent+"--direct --add-rule %s raw PREROUTING 0 -p %s %s -j CT --notrack",
 			family(s.Address), s.Protocol, fmt.Sprintf(match, args...)))
 	}
+	acceptFrom := func(where string, source netip.AddrPort) {
+		commands = append(commands, fmt.Sprintf(
+			permanent+"%s--add-rich-rule='rule family=%s source address=%s source-port port=%d protocol=%s accept'",
+			where, family(source), source.Addr(), source.Port(), s.Protocol))
+	}
 	if s.Protocol == "tcp" {
 		untrack("-d %s --dport %d", s.Address.Addr(), s.Address.Port())
+	}
+	if s.DirectorIsClient {
+		untrack("-s %s --sport %d", s.Address.Addr(), s.Address.Port())
+		acceptFrom("", s.Address)
 	}
 	if s.Masqueraded != nil {
 		commands = append(commands, permanent+"--new-policy lvs",
@@ -114,9 +130,7 @@ func (s VirtualService) firewalldCommands() (commands []string) {
 	}
 	for _, r := range s.Masqueraded {
 		untrack("-s %s --sport %d -m addrtype ! --dst-type LOCAL", r.Addr(), r.Port())
-		commands = append(commands, fmt.Sprintf(
-			permanent+"--policy lvs --add-rich-rule='rule family=%s source address=%s source-port port=%d protocol=%s accept'",
-			family(r), r.Addr(), r.Port(), s.Protocol))
+		acceptFrom("--policy lvs ", r)
 	}
 	return commands
 }

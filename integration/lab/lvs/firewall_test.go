@@ -107,9 +107,22 @@ func (f firewall) direct(s site) {
 		out, _ := s.run(s.webs[0], "crm", "health", "--check")
 		return strings.Contains(out, "connection table")
 	})
+	if s.directorIsServed() {
+		s.Error("the director gets replies although the firewall lacks the manual's lines")
+	}
 	s.onAll(s.directors, s.directorLines(f.program, vip+":80", ""))
+	s.eventually("the director gets replies", s.directorIsServed)
 	s.unharmed()
 	s.clear()
+}
+
+// directorIsServed has the active director request the site, with the kernel's setting of a farm.
+func (s site) directorIsServed() bool {
+	script := "ip address | grep -F " + vip + "/; sysctl net.ipv4.conf.all.accept_local=1; curl -fsS -m 5 " + url(vip, "80", "/")
+	return slices.ContainsFunc(s.directors, func(n *lab.Node) bool {
+		_, err := s.run(n, "/bin/sh", "-ec", script)
+		return err == nil
+	})
 }
 
 func (f firewall) masqueraded(s site) {

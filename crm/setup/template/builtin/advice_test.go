@@ -70,3 +70,17 @@ func TestDirectorsBalanceDNSOverBothProtocols(t *testing.T) {
 	}
 	wantInOrder(t, site.Script(), `"virtual tcp 192.0.2.10:53 `, "real 192.0.2.21:53;", " virtual udp 192.0.2.10:53 ", "check dns", `real 192.0.2.21:53"`)
 }
+
+// WordPress requests its own site, and the replies of the other web machines must pass the active machine's firewall.
+func TestFarmAdmitsRepliesToItsOwnRequests(t *testing.T) {
+	c := grownPair(t)
+	c.Machines[0].Firewall, c.Machines[1].Firewall = inspect.UFW, inspect.Firewalld
+	grown, _, err := farmUpdate(c, "webs=a,b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantInOrder(t, grown.To.FirewallAdvice(*c),
+		"-A ufw-before-input -s 192.0.2.10 -p tcp --sport 443 ! --syn -j ACCEPT'",
+		"PREROUTING 0 -p tcp -s 192.0.2.10 --sport 443 -j CT --notrack\n",
+		"--permanent --add-rich-rule='rule family=ipv4 source address=192.0.2.10 source-port port=443 protocol=tcp accept'")
+}

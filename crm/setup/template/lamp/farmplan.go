@@ -47,6 +47,7 @@ func (v *Values) addFarm(d *template.Design) {
 	}
 	for _, port := range []uint16{80, 443} {
 		service := inspect.VirtualService{Protocol: "tcp", Address: netip.AddrPortFrom(v.Address, port)}
+		service.DirectorIsClient = v.Directors == nil && v.Address.Is4() // IPv6 would send from the virtual IP
 		d.Directors.Services = append(d.Directors.Services, service)
 	}
 	d.Addresses = []netip.Addr{v.Share()}
