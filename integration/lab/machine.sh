@@ -23,6 +23,8 @@ ln -sf /lab/guest /usr/sbin/fence_lab
 for process in /proc/[0-9]*; do
 	{ read -r name <$process/comm; } 2>/dev/null && [ "$name" = ksoftirqd/0 ] && chrt -f -p 1 ${process#/proc/}
 done
+# This file has what a test wants done at each boot.
+[ ! -e /etc/lab-boot ] || sh /etc/lab-boot
 if [ -n "$LAB_ROOT" ]; then
 	# The guest program is a unit that outlives all others, and no login prompt takes its console.
 	printf '[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/lab/guest /dev/tty1\n' >/etc/systemd/system/lab-guest.service
@@ -30,8 +32,6 @@ if [ -n "$LAB_ROOT" ]; then
 	ln -sf /dev/null /etc/systemd/system/getty.target
 	exec /lib/systemd/systemd
 fi
-# Without a service manager, this file has what a test wants started at each boot.
-[ ! -e /etc/lab-boot ] || sh /etc/lab-boot
 /lab/guest /dev/tty1 &
 # The first process must wait for orphaned processes, or they remain as zombies.
 while :; do wait; sleep 1; done

@@ -53,9 +53,6 @@ func (m *machines) bootCopy(image lab.Image, detectWithin time.Duration, build f
 		m.must(m.Lab.Save(image))
 	}
 	m.must(m.Lab.Boot(m.Context()))
-	for _, n := range m.Nodes {
-		m.run(n, m.network(n))
-	}
 	m.mirrorInSync()
 	m.setDetectWithin(m.Lab.DetectWithin(detectWithin))
 	m.Lab.Recovered()

@@ -115,7 +115,6 @@ func TestServices(t *testing.T) {
 	s.until(s.b, "sleep 1; mountpoint /srv/share; systemctl is-active postgresql@15-main")
 	s.kept(s.b, wholeShare)
 	s.must(s.a.Boot(t.Context()))
-	s.run(s.a, s.network(s.a))
 	s.served("the power cut")
 
 	upgrade := "DEBIAN_FRONTEND=noninteractive dpkg --force-unsafe-io -i " + s.repacked("postgresql-common", "postgresql-15", "nfs-common", "nfs-kernel-server")
@@ -195,7 +194,6 @@ func TestServiceOnNFS(t *testing.T) {
 	s.until(s.client, "test -d /srv/pg/incoming/var")
 	s.a.PowerCut()
 	s.must(s.a.Boot(t.Context()))
-	s.run(s.a, s.network(s.a))
 	s.until(s.a, "sleep 1; systemctl is-active postgresql@15-main; crm status | grep 'Pair: together'")
 	s.follow("PostgreSQL", 0, "")
 	stop()

@@ -113,11 +113,7 @@ func (s *shopSite) act(name string, play func(*shopSite)) {
 // visitors.
 func (s *shopSite) whole() {
 	s.Helper()
-	off := slices.DeleteFunc(slices.Clone(s.Nodes), (*lab.Node).Running)
 	s.must(s.Lab.Boot(s.Context()))
-	for _, n := range off {
-		s.run(n, s.network(n))
-	}
 	active, _ := s.roles()
 	s.until(active, `sleep 1; grep -q ds:UpToDate/UpToDate /proc/drbd; crm_resource --wait
 		if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi`)

@@ -107,7 +107,7 @@ func (m *machines) boot(more string) {
 
 func (m *machines) install(n *lab.Node, more string) error {
 	_, err := m.try(n, fmt.Sprintf(`systemctl is-system-running --wait || true
-			%[2]s
+			echo '%[2]s' >/etc/lab-boot; sh -e /etc/lab-boot
 			cp %[3]s .
 			mkdir -p /etc/systemd/system/systoled.service.d
 			printf '[Service]\nStandardError=append:/lab/%[1]s/systoled.log\n' > /etc/systemd/system/systoled.service.d/log.conf
@@ -118,7 +118,7 @@ func (m *machines) install(n *lab.Node, more string) error {
 	return err
 }
 
-// network returns a script for what a machine forgets when it boots.
+// network returns the script that gives a machine its gateway and the name of a, at each boot.
 func (m *machines) network(n *lab.Node) string {
 	return fmt.Sprintf("ip route add default via 10.77.0.1; [ %s = a ] || echo %s a >> /etc/hosts", n.Name, m.a.Addr)
 }
