@@ -116,11 +116,11 @@ func (f firewall) direct(s site) {
 	s.clear()
 }
 
-// directorIsServed has the active director request the site, with the kernel's setting of a farm.
+// directorIsServed has the active director request the site, with the source address and the kernel's setting of a farm.
 func (s site) directorIsServed() bool {
 	script := "ip address | grep -F " + vip + "/; sysctl net.ipv4.conf.all.accept_local=1; curl -fsS -m 5 " + url(vip, "80", "/")
 	return slices.ContainsFunc(s.directors, func(n *lab.Node) bool {
-		_, err := s.run(n, "/bin/sh", "-ec", script)
+		_, err := s.run(n, "/bin/sh", "-ec", script+" --interface "+n.Addr.String())
 		return err == nil
 	})
 }
