@@ -25,6 +25,8 @@ func TestStandbyOfADirector(t *testing.T) {
 	m.checkStandby()
 	active, standby := m.roles()
 
+	m.run(active, "crm resource meta vip set client-ports 80") // no server is behind the director's port
+
 	// A director without connection synchronisation loads its scheduler only when it is promoted.
 	m.run(active, `crm -w configure <<END
 primitive lvs ocf:systole:ipvs params services="virtual tcp `+address.String()+`:81 scheduler=wrr; real `+standby.Addr.String()+`:81"
