@@ -110,7 +110,7 @@ func TestPowerCut(t *testing.T) {
 func TestPairWaitsForProof(t *testing.T) {
 	s := begin(t, 2, "b", "")
 	s.Node("a").PowerCut()
-	p := wantedReport{summary: "web may be down: a is not responding", cause: "no proof that a is off", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := wantedReport{summary: "web may be down: a is not responding", cause: "Until a is known to be off", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.eventually("crm resource locate", func() string { return s.crm("b", "resource", "locate", "www") }, "only the last known state")
 	s.crm("b", "-F", "node", "clearstate", "a")
