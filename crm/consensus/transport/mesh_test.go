@@ -147,15 +147,21 @@ func (c faultyStream) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func TestProbesShowWhatALinkLoses(t *testing.T) {
-	t.Parallel()
+// faultyLink starts the nodes a and b, and returns a with its wire, which loses nothing yet.
+func faultyLink(t *testing.T) (*Mesh, *faulty) {
 	ca := newTestCA(t)
 	b, _ := meshOf(t, ca.node("b"), nil)
 	s := open(t, ca.node("a"))
 	w := &faulty{Wire: s}
 	w.state.Store(LinkUp)
 	a := OpenMesh(w, MeshOptions{Name: "a", Own: []string{s.Addr()}, Peers: map[string][]string{"b": b.Own()}})
-	defer a.Close()
+	t.Cleanup(func() { a.Close() })
+	return a, w
+}
+
+func TestProbesShowWhatALinkLoses(t *testing.T) {
+	t.Parallel()
+	a, w := faultyLink(t)
 	for _, want := range []LinkState{LinkUp, LinkNoUDP, LinkUp, LinkSmallOnly, LinkUp, LinkDown, LinkUp, LinkNoTCP, LinkUp} {
 		w.state.Store(want)
 		if a.Peer("b").Links[0].State == LinkNoTCP || want == LinkNoTCP {
@@ -173,13 +179,7 @@ func TestUDPIsProbedWhenTCPWorksAgain(t *testing.T) {
 		t.Skip("a slow test: make suites runs it")
 	}
 	t.Parallel()
-	ca := newTestCA(t)
-	b, _ := meshOf(t, ca.node("b"), nil)
-	s := open(t, ca.node("a"))
-	w := &faulty{Wire: s}
-	w.state.Store(LinkUp)
-	a := OpenMesh(w, MeshOptions{Name: "a", Own: []string{s.Addr()}, Peers: map[string][]string{"b": b.Own()}})
-	defer a.Close()
+	a, w := faultyLink(t)
 	is := func(want LinkState) func() bool {
 		return func() bool { return a.Peer("b").Links[0].State == want }
 	}
