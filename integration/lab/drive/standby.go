@@ -3,6 +3,7 @@ package drive
 import (
 	"net/netip"
 	"strings"
+	"time"
 )
 
 // This file has the steps of the stories that let a standby decay, and run drills.
@@ -22,11 +23,11 @@ func (d Driver) Ready(m Machine) {
 	d.Judge.NextAct()
 }
 
-// Spoil expects the first conclusive check after each decay to name it.
+// Spoil expects the first check that finishes after each decay to name it.
 func (d Driver) Spoil(active, standby Machine, all ...Decay) {
 	for _, decay := range all {
 		d.Run(standby, decay.Spoil)
-		if verdict := d.conclusiveCheck(active); strings.HasPrefix(verdict, "OK") || !strings.Contains(verdict, decay.Says) {
+		if verdict := d.finishedCheck(active); strings.HasPrefix(verdict, "OK") || !strings.Contains(verdict, decay.Says) {
 			d.T.Errorf("after %s: want a warning with %q", decay.Spoil, decay.Says)
 		}
 		d.Run(standby, decay.Repair)
@@ -51,6 +52,17 @@ func (d Driver) Lose(active, standby Machine) {
 func (d Driver) conclusiveCheck(m Machine) string {
 	d.Until(m, "crm health --check > /run/checked || [ $? != 3 ]")
 	return d.Run(m, "cat /run/checked")
+}
+
+// finishedCheck repeats, once, a check that has run into its deadline, because that one reports the last result of a slow validation.
+func (d Driver) finishedCheck(m Machine) string {
+	const deadline = 7 * time.Second
+	began := time.Now()
+	verdict := d.conclusiveCheck(m)
+	if time.Since(began) < deadline {
+		return verdict
+	}
+	return d.conclusiveCheck(m)
 }
 
 // Drill runs one that must pass, and leave the site healthy.
