@@ -34,6 +34,9 @@ const (
 	restorePause   = 20 * time.Millisecond
 )
 
+// errLeaseExpired is never final, because the lease may return.
+var errLeaseExpired = errors.New("the node lease has expired")
+
 // restorer knows the resources that may be put back.
 type restorer struct {
 	cfg    Config
@@ -98,9 +101,13 @@ func (r restoring) restore(ctx context.Context, op resources.Op, h *restoreState
 			return retry.Final(errors.New("the resource is not managed"))
 		}
 		if r.leaseExpired() {
-			return errors.New("the node lease has expired")
+			return errLeaseExpired
 		}
-		return h.restore(ctx)
+		err := h.restore(ctx)
+		if err != nil && r.leaseExpired() {
+			return errLeaseExpired
+		}
+		return err
 	})
 	if err != nil {
 		r.cfg.Log.Info("a lost network setting was not restored", "rsc", op.Resource, "reason", failure.Reason, "err", err)

@@ -21,6 +21,7 @@ type host struct {
 	op        resources.Op
 	unmanaged bool
 	lease     time.Duration
+	readings  []time.Duration // what the next readings of the lease return, before it is lease again
 }
 
 func newHost(t *testing.T, agent string, params map[string]string) *host {
@@ -33,7 +34,14 @@ func newHost(t *testing.T, agent string, params map[string]string) *host {
 	return h
 }
 
-func (h *host) Remaining() time.Duration { return h.lease }
+func (h *host) Remaining() time.Duration {
+	if len(h.readings) == 0 {
+		return h.lease
+	}
+	next := h.readings[0]
+	h.readings = h.readings[1:]
+	return next
+}
 
 func (h *host) expect(action resources.Action, interval time.Duration, want resources.Code) resources.Result {
 	h.Helper()
@@ -136,6 +144,18 @@ func TestAddressIsPutBackWhenTheLeaseReturns(t *testing.T) {
 	h.lease = 0
 	h.expect(resources.ActionMonitor, time.Second, resources.NotRunning)
 	h.lease, h.op.Timeout = time.Hour, time.Minute
+	h.expect(resources.ActionMonitor, time.Second, resources.OK)
+}
+
+// The process guard removes an address just before the lease ends, so the lease may end while the address is being put back.
+func TestAddressIsPutBackAfterAShortLapseOfTheLease(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	h := newHost(t, "ocf:systole:IPaddr2", map[string]string{"ip": "192.0.2.77", "duplicate_check": "off"})
+	h.address(netlink.AddrDel, w.Near, "192.0.2.77/24")
+	h.readings = []time.Duration{time.Millisecond, 0, 0, 0}
 	h.expect(resources.ActionMonitor, time.Second, resources.OK)
 }
 
