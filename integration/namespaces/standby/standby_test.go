@@ -176,6 +176,7 @@ func TestFoundUnasked(t *testing.T) {
 	p := begin(t, nscluster.Bin())
 	p.sh("b", spoil)
 	p.within(5*time.Minute, "a", "health", "b is not ready to take over site (web)")
+	p.within(time.Minute, "a", "history events", "b is not ready") // a daemon hands on only what it has announced
 	p.must(p.Reload(t.Context(), p.Node("b")))
 	time.Sleep(40 * time.Second) // past the first round of the new daemon
 	if events := p.says("a", "history events"); strings.Count(events, "b is not ready") != 1 {
