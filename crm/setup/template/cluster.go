@@ -122,6 +122,16 @@ func (c Cluster) Machine(node string) inspect.Machine {
 	return inspect.Machine{Node: node}
 }
 
+// unchecked describes the first machine that could not be inspected. It returns "" if there is none.
+func (c Cluster) unchecked() string {
+	for _, m := range c.Machines {
+		if m.Error != "" {
+			return m.Node + " cannot be checked: " + m.Error
+		}
+	}
+	return ""
+}
+
 func (c Cluster) Any(holds func(inspect.Machine) bool) bool {
 	return slices.ContainsFunc(c.Machines, holds)
 }

@@ -360,6 +360,9 @@ func TestRefusals(t *testing.T) {
 		{"vip address=192.0.2.12", nil, "b already has the address 192.0.2.12"},
 		{"vip address=192.0.2.255", nil, "the first or last address"},
 		{"vip address=198.51.100.1", nil, "interface is missing"},
+		{"vip address=192.0.2.10", func(_ *Cluster, b *inspect.Machine) {
+			*b = inspect.Machine{Node: "b", Error: "it does not answer"}
+		}, "interface was not detected, and b cannot be checked: it does not answer"},
 		{"vip address=198.51.100.1 interface=eth7", nil, "a has no NIC eth7"},
 		{"vip address=192.0.2.10 interface=ens4", nil, "specify interface=ens3"},
 		{"vip address=192.0.2.10 service=varnish", nil, "a has no systemd unit varnish"},

@@ -47,7 +47,9 @@ type Sources struct {
 	SavedIn string // the origin to show for a saved value
 	// Cluster is true if a cluster is running. Values are then detected, and example defaults are not used.
 	Cluster bool
-	Prompt  Prompter // nil in a non-interactive run
+	// Unchecked says which machine could not be inspected, and why. A detection may have failed for that reason.
+	Unchecked string
+	Prompt    Prompter // nil in a non-interactive run
 }
 
 type Choice struct {
@@ -85,6 +87,9 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		case guess != "":
 			const missing = "%s is missing: %s; specify %[1]s=%[3]s (as found on this machine), and add any others"
 			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, guess)
+		case def == "" && v.Find != nil && from.Unchecked != "":
+			const undetected = "%s was not detected, and %s; try again when that machine answers, or specify %[1]s=VALUE (%[3]s)"
+			return nil, exit.Errorf(exit.Usage, undetected, v.Name, from.Unchecked, v.Kind())
 		case def == "":
 			const missing = "%s is missing: %s; specify %[1]s=VALUE (%[3]s)"
 			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, v.Kind())
