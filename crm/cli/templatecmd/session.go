@@ -109,8 +109,8 @@ func (s *session) inspectCluster(ctx context.Context, q inspect.Questions) (err 
 }
 
 func (s *session) checkPairResponds() error {
-	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
-		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
+	if why := s.Unchecked(); why != "" && len(s.Machines) == 2 {
+		return exit.Errorf(exit.Unavailable, "%s; crm cluster status shows whether it is online", why)
 	}
 	return nil
 }

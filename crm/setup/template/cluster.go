@@ -122,8 +122,8 @@ func (c Cluster) Machine(node string) inspect.Machine {
 	return inspect.Machine{Node: node}
 }
 
-// unchecked describes the first machine that could not be inspected. It returns "" if there is none.
-func (c Cluster) unchecked() string {
+// Unchecked describes the first machine that could not be inspected. It returns "" if there is none.
+func (c Cluster) Unchecked() string {
 	for _, m := range c.Machines {
 		if m.Error != "" {
 			return m.Node + " cannot be checked: " + m.Error

@@ -111,7 +111,7 @@ func (t *Template) choose(
 ) ([]form.Choice, error) {
 	t.imply(answers)
 	v.Common().Fencing.bmcGiven = answers[bmcVariable] != ""
-	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Unchecked: c.unchecked(), Prompt: prompt}
+	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Unchecked: c.Unchecked(), Prompt: prompt}
 	if from.Cluster {
 		from.SavedIn = "saved on " + c.LastPrepared().Node + " in " + t.AnswersFile()
 	}

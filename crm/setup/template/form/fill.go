@@ -77,6 +77,7 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 			guess = v.Suggest()
 		}
 		keptDefault := len(from.Saved) > 0 && v.Implicit // an earlier run chose the default, which is not saved
+		detectionIncomplete := v.Find != nil && from.Unchecked != ""
 		switch {
 		case known:
 		case from.Prompt != nil && v.Asked != Never && !keptDefault:
@@ -87,7 +88,7 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		case guess != "":
 			const missing = "%s is missing: %s; specify %[1]s=%[3]s (as found on this machine), and add any others"
 			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, guess)
-		case def == "" && v.Find != nil && from.Unchecked != "":
+		case def == "" && detectionIncomplete:
 			const undetected = "%s was not detected, and %s; try again when that machine answers, or specify %[1]s=VALUE (%[3]s)"
 			return nil, exit.Errorf(exit.Usage, undetected, v.Name, from.Unchecked, v.Kind())
 		case def == "":
