@@ -14,10 +14,11 @@ const (
 	Release110 = "6f01983f"
 	Release120 = "ecd31c2f"
 	Release130 = "42957be9"
+	Release140 = "d7d975ca"
 )
 
 // Releases are the commits that people run, oldest first.
-var Releases = []string{"fe024cc", "0d195e4", Release100, Release110, Release120, Release130}
+var Releases = []string{"fe024cc", "0d195e4", Release100, Release110, Release120, Release130, Release140}
 
 // Tested returns the releases that the tests compare with: all, or only the latest with SYSTOLE_RELEASES=latest.
 func Tested() []string { return TestedSince(Releases[0]) }
