@@ -143,39 +143,23 @@ func (s site) installOnce(ctx context.Context) error {
 	return s.runInstaller(ctx)
 }
 
-// installer is run by PHP's command line as the site's user. All values come by
-// the environment: secrets never appear on a command line.
-const installer = `<?php
-$e = function ($name) { return (string) getenv('SITE_' . $name); };
-if (posix_getuid() === 0) { posix_setgid((int) $e('GID')); posix_setuid((int) $e('UID')); }
-$password = $e('PASSWORD');
-putenv('SITE_PASSWORD');
-$_SERVER['HTTP_HOST'] = $_SERVER['SERVER_NAME'] = $e('HOST');
-$_SERVER['REQUEST_METHOD'] = 'GET';
-$_SERVER['REQUEST_URI'] = '/wp-admin/install.php';
-define('WP_INSTALLING', true);
-require $e('ROOT') . '/wp-load.php';
-require ABSPATH . 'wp-admin/includes/upgrade.php';
-if (!function_exists('wp_mail')) { function wp_mail() { return true; } }
-add_filter('pre_wp_mail', '__return_true');
-wp_install($e('TITLE'), $e('ADMIN'), $e('EMAIL'), true, '', $password);
-echo is_blog_installed() ? 'installed' : 'not installed';
-`
-
 func (s site) runInstaller(ctx context.Context) error {
 	uid, gid, err := s.ids()
 	if err != nil {
 		return err
 	}
-	exit, err := process.Run(ctx, process.Command{Path: s.php, Stdin: []byte(installer), Dir: s.docroot, Env: []string{
-		"PATH=/usr/local/bin:/usr/bin:/bin", "LC_ALL=C", "SITE_ROOT=" + s.docroot, "SITE_HOST=" + s.pages.URL.Host, "SITE_TITLE=" + s.title,
-		"SITE_ADMIN=" + s.adminUser, "SITE_EMAIL=" + s.adminEmail, "SITE_PASSWORD=" + s.adminPassword,
-		"SITE_UID=" + strconv.Itoa(uid), "SITE_GID=" + strconv.Itoa(gid),
-	}})
+	installation := Installation{
+		Host: s.pages.URL.Host, Title: s.title, Admin: s.adminUser, AdminEmail: s.adminEmail, AdminPassword: s.adminPassword,
+		UID: strconv.Itoa(uid), GID: strconv.Itoa(gid),
+	}
+	exit, err := process.Run(ctx, process.Command{
+		Path: s.php, Stdin: []byte(installation.Script()), Dir: s.docroot,
+		Env: append(installation.Env(), "PATH=/usr/local/bin:/usr/bin:/bin", "LC_ALL=C"),
+	})
 	if err != nil {
 		return fmt.Errorf("cannot install the site: %w", err)
 	}
-	if out := strings.TrimSpace(string(exit.Stdout)); exit.Code != 0 || out != "installed" {
+	if out := strings.TrimSpace(string(exit.Stdout)); exit.Code != 0 || !installation.Succeeded(out) {
 		output := strings.ReplaceAll(out+" "+strings.TrimSpace(string(exit.Stderr)), s.adminPassword, "(secret)")
 		return fmt.Errorf("cannot install the site: %s: exit %d: %s", s.php, exit.Code, strings.ToValidUTF8(output[:min(len(output), 500)], "?"))
 	}

@@ -319,10 +319,12 @@ func TestSite(t *testing.T) {
 	}
 }
 
-// Two nodes that start at once install the site once.
+// Two nodes that start at once install the site once. Quotes in its title and password stay text.
 func TestInstalledOnce(t *testing.T) {
 	w := newWorld(t)
 	w.params["fpm"], w.params["post"] = "", "" // two secret files, and one configuration: pages are TestSite's
+	const title, password = `Anna's "Tom & Jerry"`, `Anna's "2nd" \key & _more`
+	w.params["title"], w.params["admin_password"] = title, password
 	var sites []site
 	for _, node := range []string{"a", "b"} {
 		a, _ := w.agent(node)
@@ -349,6 +351,12 @@ func TestInstalledOnce(t *testing.T) {
 	must(t, w.admin().QueryRow("SELECT COUNT(*) FROM wordpress.wp_users").Scan(&users))
 	if users != 1 {
 		t.Errorf("%d administrators", users)
+	}
+	login := exec.CommandContext(ctx, "php", "-r", `$_SERVER['HTTP_HOST'] = 'blog.example'; $_POST = ['log' => 'admin', 'pwd' => getenv('TYPED')];
+		require './wp-load.php'; echo is_wp_error(wp_signon()) ? 'refused' : html_entity_decode(get_option('blogname'), ENT_QUOTES);`)
+	login.Dir, login.Env = w.params["docroot"], []string{"TYPED=" + password}
+	if got, err := login.Output(); string(got) != title {
+		t.Errorf("after a login with the password, the title is %q (%v)", got, err)
 	}
 }
 

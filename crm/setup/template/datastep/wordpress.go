@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"systole/agents/wordpress"
 )
 
 // This file is a part of [CreateSite]. It installs WordPress through a database server that has only a private socket.
@@ -95,20 +97,6 @@ func (c CreateSite) whileServing(socket string, p operation) operation {
 	}
 }
 
-// installer is the PHP script that creates the tables. Its values come from the environment, so none is read as code.
-const installer = `<?php
-$_SERVER['HTTP_HOST'] = $_SERVER['SERVER_NAME'] = getenv('SITE_HOST');
-$_SERVER['REQUEST_URI'] = '/';
-define('WP_INSTALLING', true);
-require './wp-load.php';
-require ABSPATH . 'wp-admin/includes/upgrade.php';
-add_filter('pre_wp_mail', '__return_true');
-add_filter('pre_http_request', function () { return new WP_Error('offline'); });
-wp_install(getenv('SITE_TITLE'), getenv('SITE_ADMIN'), getenv('SITE_EMAIL'), true, '',
-	wp_slash(getenv('SITE_PASSWORD')));
-echo is_blog_installed() ? "\ninstalled" : '';
-`
-
 // lastLines is how much an error shows of WordPress's output, which may be a whole page.
 const lastLines = 20
 
@@ -119,20 +107,19 @@ func (c CreateSite) runInstaller(web account, socket string) operation {
 		if err != nil {
 			return err
 		}
+		installation := wordpress.Installation{
+			Host: u.Host, Title: u.Title, Admin: u.Admin, AdminEmail: u.AdminEmail, AdminPassword: password,
+		}
 		output, err := h.Programs.Run(ctx, Command{
 			Args:  web.command("php", "-d", "mysqli.default_socket="+socket),
 			Dir:   filepath.Join(c.newFiles(), u.Webroot),
-			Stdin: installer,
-			Env: []string{
-				"SITE_HOST=" + u.Host, "SITE_TITLE=" + u.Title,
-				"SITE_ADMIN=" + u.Admin, "SITE_EMAIL=" + u.AdminEmail, "SITE_PASSWORD=" + password,
-			},
+			Stdin: installation.Script(), Env: installation.Env(),
 			Untrusted: true, SecretOutput: true,
 		})
-		lines := strings.Split(strings.TrimSpace(output), "\n")
-		if err == nil && lines[len(lines)-1] == "installed" {
+		if err == nil && installation.Succeeded(output) {
 			return nil
 		}
+		lines := strings.Split(strings.TrimSpace(output), "\n")
 		tail := strings.Join(lines[max(0, len(lines)-lastLines):], "\n")
 		return redactPasswords(errors.Join(fmt.Errorf("WordPress could not be installed: %s", tail), err), password)
 	}
