@@ -19,10 +19,14 @@ func requests() string {
 	for status, files := range map[string]string{
 		"202": "index.php wp-admin/plugin-install.php wp-content/plugins/p/a.php",
 		"200": `robots.txt .well-known/security.txt lib/prism.php.min.js api.yaml wp-content/uploads/Acme.Inc.PDF wp-content/uploads/wp-config.php-1.png
-			wp-content/uploads/a.zip wp-content/uploads/talk.key wp-content/uploads/my.photos.mp4 wp-content/themes/t/theme.json`,
+			wp-content/uploads/a.zip wp-content/uploads/talk.key wp-content/uploads/my.photos.mp4 wp-content/themes/t/theme.json
+			wp-content/uploads/2026/01/talk.key ca.crt fullchain.pem .well-known/a.public-key.pem public.key id_rsa.pub monkey.txt lib/jquery.key.js key.png`,
 		"202|403": "a.phtml a.phar off/a.php off/a.phtml none/a.php static/a.php",
 		"403": `a.PHP a.Phtml a.php5 a.pht a.phps a.inc a.php.txt a.php_old wp-config.php~ wp-config.php.bak wp-config.old wp-config.txt
 			.wp-config.php.swp .env .git/config .well-known/.a a.sql a.SQL.gz backup-2026.tar.gz error_log config/parameters.yml granted/a.sql
+			key.pem certs/example.org.PEM cert.pem key.pem.1 certs/blog.key blog.key.txt a.p12 a.pfx a.jks AuthKey_1.p8 a.ppk a.ovpn key.der
+			id_ed25519_deploy ssh_host_rsa_key private_key.json wp-content/uploads/key.pem wp-content/uploads/jwt/signing.key
+			wp-content/uploads/private.key wp-content/uploads/2026/01/example.org.key
 			id_rsa server.key docker-compose.yml wp-content/updraft/backup_1-db.gz
 			wp-content/debug.log wp-content/a.sql.zip wp-content/uploads/p/a.php wp-content/uploads/a.phtml wp-content/uploads/a.phar
 			wp-content/uploads/a.pHp wp-content/plugins/p/a.php.orig wp-admin/install.php wp-admin//install.php wp-admin/setup-config.php old/wp-admin/install.php`,

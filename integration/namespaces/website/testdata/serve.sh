@@ -33,6 +33,9 @@ case $server in
 apache)
 	cp "$files"/systole-site*.conf /etc/apache2/sites-enabled
 	cp /etc/apache2/mods-available/rewrite.load /etc/apache2/sites-enabled/rewrite.conf
+	openssl genpkey -algorithm ed25519 | tee deploy | sed -z 's/\n/\\n/g; s/.*/{"private_key": "&"}/' >account-1.json
+	echo 'A key begins with -----BEGIN PRIVATE KEY----- and is secret.' >help.txt
+	printf '%s\n' '403 deploy' '403 account-1.json' '200 help.txt' >>/run/requests
 	APACHE_STARTED_BY_SYSTEMD=1 /usr/sbin/apache2ctl start
 	;;
 nginx) php; cp "$files/systole-site.conf" /etc/nginx/conf.d; /usr/sbin/nginx ;;
