@@ -27,6 +27,7 @@ func NewTexts(own fs.FS) Texts {
 			"host":   form.AsHost,
 			"words":  func(list []string) string { return strings.Join(list, " ") },
 			"list":   func(items ...string) []string { return items },
+			"quoted": form.Quoted,
 			"script": fencesetup.ScriptText,
 		})
 		all = text.Must(all.ParseFS(commonFiles, "texts/*.tmpl"))

@@ -447,7 +447,8 @@ func FuzzPairAnswers(f *testing.F) {
 						value = strings.ReplaceAll(value, "*", "any")
 					}
 					reachesOnlyGo := name == "archive"
-					if !reachesOnlyGo && (strings.ContainsAny(value, "\"'`$;&|<>(){}\\#*\n") || strings.HasPrefix(value, "-")) {
+					isFreeText := name == "title" // it is quoted, which FuzzTitleStaysText checks
+					if !reachesOnlyGo && !isFreeText && (strings.ContainsAny(value, "\"'`$;&|<>(){}\\#*\n") || strings.HasPrefix(value, "-")) {
 						t.Errorf("%s: %s=%q", tmpl.Name, name, value)
 					}
 				}

@@ -12,7 +12,7 @@ var All = []*Example{
 				patterns: []string{"{}", "cidr_netmask={bits}", "{base}/{mask}"}},
 			{name: "address", meaning: "the virtual IP of the site; it moves with the active director", example: "10.77.0.100", kind: ipv4, network: "network"},
 			{name: "url", meaning: "the URL of the WordPress site", example: "http://{address}", kind: webSite},
-			{name: "title", meaning: "the title of the new site", example: "A site that stays", kind: title, patterns: []string{`title="{}"`}},
+			{name: "title", meaning: "the title of the new site", example: "A site that stays", kind: title, patterns: []string{"title={quoted}"}},
 			{name: "admin", meaning: "the WordPress administrator's user name; the password is stored as a secret", example: "editor", kind: user, patterns: []string{"admin_user={}", "`{}`"}},
 			{name: "admin-email", meaning: "the administrator's mail address", example: "editor@example.org", kind: mail},
 			{name: "interface", meaning: "the NIC that connects each machine to the site's network", example: "eth0", kind: device},

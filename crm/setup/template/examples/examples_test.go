@@ -218,7 +218,7 @@ func TestWrongValues(t *testing.T) {
 		{"web-user", "www data", "web-user: "},
 		{"php-workers", "0", "php-workers: "},
 		{"buffer-pool", "64", "buffer-pool: "},
-		{"title", "The \"best\" site", "title: "},
+		{"title", "Two\nlines", "title: "},
 		{"admin-email", "olga", "admin-email: "},
 	} {
 		tmpl := find("ha-lamp")

@@ -58,7 +58,6 @@ var (
 	file      = plain(form.File)
 	device    = plain(form.Device)
 	user      = plain(form.User)
-	title     = plain(form.Title)
 	mail      = plain(form.Mail)
 
 	size    = plain(form.Matching[string]("a size with its unit", `^[1-9][0-9]{0,5}[KMG]$`, "512M"))
@@ -67,6 +66,12 @@ var (
 		`^https?://[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~+-]+)*$`,
 		"https://www.example.org"))
 )
+
+// title has the part quoted, which is the text as one word of a crm script.
+var title = kindOf(form.Line.What, func(s string) (value, error) {
+	text, err := form.Line.Parse(s)
+	return value{text: text, parts: map[string]string{"quoted": form.Quoted(text)}}, err
+})
 
 // address adapts a parser of IP addresses. The value has the part next, which is the following address.
 func address(k form.Kind[netip.Addr]) kind {

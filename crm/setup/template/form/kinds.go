@@ -36,12 +36,19 @@ var (
 	Device = Matching[string]("a network device", `^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$`, "eth0")
 	User   = Matching[string]("a user", `^[A-Za-z_][A-Za-z0-9_-]{0,31}$`, "www-data")
 	Unit   = Matching[string]("a systemd unit", `^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`, "haproxy")
-	Title  = Matching[string]("a title", `^[\p{L}\p{N}][\p{L}\p{N} .,:!?-]{0,79}$`, "Our site")
 	Mail   = Matching[string]("a mail address", `^[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+$`, "admin@example.org")
 	Host   = Matching[string]("a host name or an address",
 		`^([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-f:]+\])$`, "www.example.org")
 	MountOptions = Matching[string]("a list of mount options", `^[a-z][a-z0-9_=.,]*$`, "vers=4.2,hard")
 )
+
+// Line is a kind of free text, such as a title. A saved answer is one line, and loses the spaces at its ends.
+var Line = Matching[string]("one line of text", `^[^\p{Cc}\pZ]([^\p{Cc}]*[^\p{Cc}\pZ])?$`, "Our site")
+
+// Quoted formats free text as one word of a crm script.
+func Quoted(text string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
+}
 
 var YesOrNo = Kind[bool]{
 	What: "yes or no",

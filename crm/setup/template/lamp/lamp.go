@@ -161,7 +161,8 @@ func (v *Values) Design() (template.Design, error) {
 		Configuration: v.configuration(startParallel), Afterwards: texts.Render("lamp-pair.txt", v),
 		SameFiles: v.SameFiles(), Secrets: v.secrets(), Needs: v.needs(),
 		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
-		ClientPorts: []template.ClientPort{"80/tcp", "443/tcp"},
+		ClientPorts:     []template.ClientPort{"80/tcp", "443/tcp"},
+		NeedsNewRelease: strings.ContainsAny(v.Title, `"\`), // the frozen texts do not quote the title
 	}
 	d.Serving = "WordPress answers at http://" + v.Host + "/"
 	if v.App == Own {

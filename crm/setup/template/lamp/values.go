@@ -136,7 +136,7 @@ func (v *Values) appVariables(c template.Cluster) []form.Variable {
 		Default: ".", Asked: form.Never, Update: form.Changeable,
 		When: v.onlyWith("app=own or app=upstream", Own, Upstream),
 	}, {
-		Name: titleVariable, Value: form.Bind(&v.Title, form.Title),
+		Name: titleVariable, Value: form.Bind(&v.Title, form.Line),
 		Meaning: "the title of the new site",
 		Default: "WordPress", Asked: form.Never, When: installed,
 	}, {
