@@ -58,7 +58,7 @@ func testAdoption(t *testing.T, config string) {
 	primary.exec("INSERT INTO shop.t VALUES (1)")
 	old := b.peers()
 	old.Account = session.Account{User: "old", Password: "old"}
-	replica.exec(old.ChangeMaster(c.kept["a"]["db_mysql_master_IP"], old.Port))
+	replica.exec(old.ChangeMaster(c.kept["a"]["db_mysql_master_IP"], old.Port, false))
 	replica.exec(dialect.StartReplica[b.dialect])
 	c.settle("b replicates", func() bool { return replica.has("shop.t") })
 	replica.awaitWord(shopRows, "1")

@@ -43,7 +43,7 @@ var Metadata = resources.Metadata{
 			Long: "The user that replicas connect as. The agent creates this user on every instance and keeps its password up to date."},
 		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Reloadable: true, Short: "Password of the replication user", Long: "If it is longer than the server allows (MariaDB 96 bytes, MySQL 32), the account gets a digest of it."},
 		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Replication port", Long: "The TCP port on which the instances connect to each other."},
-		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Whether to replicate over TLS", Long: "Whether to replicate over TLS"},
+		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Whether to refuse a primary without TLS", Long: "Replication uses TLS whenever the primary offers it, and the agent gives a certificate to a server that has none. If true, a replica never connects without TLS, and the three replication_master_ssl parameters apply."},
 		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA certificate for replication", Long: "The certificate of the CA that replicas trust. The primary's certificate must be signed by this CA."},
 		{Name: "replication_master_ssl_cert", Type: resources.ParamString, Short: "Certificate of the replica", Long: "The client certificate that the replica presents."},
 		{Name: "replication_master_ssl_key", Type: resources.ParamString, Short: "Key of the replica", Long: "The private key of the replica's certificate."},

@@ -61,7 +61,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if !a.operation(s, op).Starting() {
 		res = checks.Review(ctx, res)
 	}
-	return a.operation(s, op).WithEvents(ctx, s.WithDiskSpace(op, res))
+	return a.operation(s, op).WithAdvisories(ctx, s.WithDiskSpace(op, res))
 }
 
 func (a Agent) execute(ctx context.Context, s dbserver.Server, op resources.Op) resources.Result {

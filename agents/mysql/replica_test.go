@@ -129,12 +129,12 @@ func testReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 
 func TestChangeMaster(t *testing.T) {
 	const plain = `CHANGE MASTER TO MASTER_HOST='a', MASTER_PORT=3306, MASTER_USER='repl', MASTER_PASSWORD='it\'s', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_HEARTBEAT_PERIOD=1`
-	const optional = plain + ", MASTER_SSL_VERIFY_SERVER_CERT=0"
+	const optional = plain + ", MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_SSL=1"
 	const required = plain + ", /*M!110400 MASTER_SSL_VERIFY_SERVER_CERT=1, */ MASTER_SSL=1"
 	params := map[string]string{"replication_passwd": "it's"}
 	check := func(want string) {
 		t.Helper()
-		if got := (&machine{params: params}).peers().ChangeMaster("a", "3306"); got != want {
+		if got := (&machine{params: params}).peers().ChangeMaster("a", "3306", true); got != want {
 			t.Errorf("%v:\n%s, want\n%s", params, got, want)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -65,25 +64,6 @@ func TestServerUnderOtherMountsIsNotOurs(t *testing.T) {
 	m.probe(resources.NotRunning)
 	m.do(resources.ActionStop, resources.OK)
 	other.word("SELECT 1")
-}
-
-func TestSecureTransportIsNamed(t *testing.T) {
-	longBoth(t, func(t *testing.T) {
-		a := newClone(t, "a").machines["a"]
-		if a.dialect == dialect.MariaDB { // before 11.4 it has no certificate of its own
-			pem := filepath.Join(a.dir, "tls.pem")
-			if out, err := exec.Command("openssl", "req", "-x509", "-nodes", "-subj", "/CN=a", "-keyout", pem+".key", "-out", pem).CombinedOutput(); err != nil {
-				t.Skipf("needs openssl: %v: %s", err, out)
-			}
-			a.params["additional_parameters"] += " --ssl-cert=" + pem + " --ssl-key=" + pem + ".key"
-		}
-		a.params["additional_parameters"] += " --require-secure-transport=ON"
-		a.refuses("replication_require_ssl=true")
-		a.ranBefore()
-		a.do(resources.ActionStart, resources.OK)
-		a.do(resources.ActionPromote, resources.OK)
-		a.says(resources.ActionMonitor, resources.DegradedPromoted, "replication_require_ssl=true")
-	})
 }
 
 func TestDatadirOfTheFileIsOverruled(t *testing.T) {

@@ -26,7 +26,9 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
-	_, _ = nscluster.Released(nscluster.Release110) // it must be built outside the lab; the test that needs it reports a failure
+	for _, release := range []string{nscluster.Release110, nscluster.Release140} {
+		_, _ = nscluster.Released(release) // it must be built outside the lab; the test that needs it reports a failure
+	}
 	nscluster.Main(m)
 }
 
@@ -46,12 +48,17 @@ func TestSeedMariaDB(t *testing.T) {
 
 func TestSeedMySQL(t *testing.T) {
 	needs(t)
+	mysqld := needsMySQL(t)
+	seed(t, mysqld, mysqld+" --defaults-file=/srv/my.cnf --initialize-insecure")
+}
+
+// needsMySQL returns the path of MySQL's server.
+func needsMySQL(t *testing.T) string {
 	prefix := os.Getenv("SYSTOLE_MYSQL")
 	if prefix == "" {
 		t.Skip("needs MySQL 8.4 or later: set SYSTOLE_MYSQL to the directory that has bin/mysqld")
 	}
-	mysqld := filepath.Join(prefix, "bin/mysqld")
-	seed(t, mysqld, mysqld+" --defaults-file=/srv/my.cnf --initialize-insecure")
+	return filepath.Join(prefix, "bin/mysqld")
 }
 
 // seed makes a pair of one server with a gigabyte of data.

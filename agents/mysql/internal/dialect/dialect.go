@@ -43,10 +43,13 @@ var (
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%s, SOURCE_USER=%s, SOURCE_PASSWORD=%s, SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=2, " +
 			"SOURCE_HEARTBEAT_PERIOD=1, SOURCE_RETRY_COUNT=1000000, GET_SOURCE_PUBLIC_KEY=1"}
 	SourceTLS = Phrase{"MASTER_SSL", "SOURCE_SSL"}
-	// From 11.4 on, a MariaDB replica insists on TLS unless certificate verification is off, so OptionalTLS turns that off.
-	OptionalTLS = Phrase{"MASTER_SSL_VERIFY_SERVER_CERT=0", "SOURCE_SSL=0"}
-	RequiredTLS = Phrase{"/*M!110400 MASTER_SSL_VERIFY_SERVER_CERT=1, */ MASTER_SSL=1", "SOURCE_SSL=1"}
-	SourceDelay = Phrase{"MASTER_DELAY", "SOURCE_DELAY"}
+	// From 11.4 on, a MariaDB replica insists on TLS unless certificate verification is off, so WithoutTLS turns that off.
+	WithoutTLS = Phrase{"MASTER_SSL_VERIFY_SERVER_CERT=0", "SOURCE_SSL=0"}
+	// UnverifiedTLS encrypts, and accepts any certificate. TurnOnTLS makes an existing replica do so.
+	UnverifiedTLS = Phrase{"MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_SSL=1", "SOURCE_SSL=1"}
+	TurnOnTLS     = Phrase{"CHANGE MASTER TO " + UnverifiedTLS[MariaDB], "CHANGE REPLICATION SOURCE TO " + UnverifiedTLS[MySQL]}
+	RequiredTLS   = Phrase{"/*M!110400 MASTER_SSL_VERIFY_SERVER_CERT=1, */ MASTER_SSL=1", "SOURCE_SSL=1"}
+	SourceDelay   = Phrase{"MASTER_DELAY", "SOURCE_DELAY"}
 
 	// ReplicaThreads is the condition on the process list that selects the replica's I/O (fetching) and SQL (applying) threads.
 	ReplicaThreads = Phrase{"command IN ('Slave_IO', 'Slave_SQL')", "user = 'system user' AND command IN ('Connect', 'Query')"}
@@ -56,6 +59,7 @@ var (
 	ColumnPort     = Phrase{"Master_Port", "Source_Port"}
 	ColumnFetching = Phrase{"Slave_IO_Running", "Replica_IO_Running"}
 	ColumnApplying = Phrase{"Slave_SQL_Running", "Replica_SQL_Running"}
+	ColumnTLS      = Phrase{"Master_SSL_Allowed", "Source_SSL_Allowed"}
 	ColumnLag      = Phrase{"Seconds_Behind_Master", "Seconds_Behind_Source"}
 	ColumnReceived = Phrase{"Gtid_IO_Pos", "Retrieved_Gtid_Set"}
 	// ErrnoMissingPosition is a replica's I/O error when the primary does not have the transactions that it asks for next.
@@ -90,10 +94,12 @@ var Traits = [...]struct {
 	MaxPassword int     // the longest password of the replication user, in bytes
 	// KeepsBacklog means that a replica keeps its received but unapplied transactions when both replication threads are stopped.
 	KeepsBacklog bool
+	// MakesCertificateSince is the first version that offers TLS without being given a certificate.
+	MakesCertificateSince Version
 	// Plugins must be loaded for semi-synchronous replication.
 	Plugins []Plugin
 }{
-	MariaDB: {Oldest: Version{10, 5, 9}, MaxPassword: 96},
+	MariaDB: {Oldest: Version{10, 5, 9}, MaxPassword: 96, MakesCertificateSince: Version{11, 4, 0}},
 	MySQL: {Oldest: Version{8, 4, 0}, MaxPassword: 32, KeepsBacklog: true, Plugins: []Plugin{
 		{"semisync_source.so", "rpl-semi-sync-source-enabled"}, {"semisync_replica.so", "rpl-semi-sync-replica-enabled"}}},
 }

@@ -34,13 +34,10 @@ func (s Settings) Conflict() error {
 }
 
 // Link is how the other instances connect to a server.
-type Link struct {
-	Host, Port string
-	TLS        bool
-}
+type Link struct{ Host, Port string }
 
 // LinkVariables are what [Settings.LinkBlocker] reads.
-var LinkVariables = []string{"skip_networking", "port", "bind_address", "require_secure_transport"}
+var LinkVariables = []string{"skip_networking", "port", "bind_address"}
 
 // LinkBlocker names the setting that keeps the other instances from connecting.
 func (s Settings) LinkBlocker(l Link) error {
@@ -52,8 +49,6 @@ func (s Settings) LinkBlocker(l Link) error {
 		return fmt.Errorf("the server has port=%s, but replication_port is %s: make them the same", port, l.Port)
 	case isLocalOnly(s["bind-address"]) && !isLocalOnly(l.Host):
 		return fmt.Errorf("bind-address=%s shuts out the other nodes: set bind-address=0.0.0.0", s["bind-address"])
-	case Normalize(s["require-secure-transport"]) == "ON" && !l.TLS:
-		return errors.New("require_secure_transport is ON, so replicas need TLS: set replication_require_ssl=true")
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func TestAdmission(t *testing.T) {
 		"--port=0":                              "",
 		"--bind-address=127.0.0.1,::1":          "bind-address",
 		"--bind-address=127.0.0.1,10.0.0.1":     "",
-		"--require_secure_transport=on":         "replication_require_ssl",
+		"--require_secure_transport=on":         "",
 		"--loose-wsrep_on=1":                    "wsrep-on",
 		"--wsrep_on=off --innodb-read-only=0":   "",
 		"--innodb_force_recovery=3":             "innodb-force-recovery=3",

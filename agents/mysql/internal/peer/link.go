@@ -9,16 +9,21 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
 )
 
 // This file builds the settings with which one server connects to another, and diagnoses why it cannot.
 
 // ChangeMaster returns the CHANGE MASTER statement that makes the local server replicate from host and port.
-func (g *Group) ChangeMaster(host, port string) string {
+// offersTLS is the answer of [Group.OffersTLS] for that server.
+func (g *Group) ChangeMaster(host, port string, offersTLS bool) string {
 	change := fmt.Sprintf(dialect.ChangeSource[g.Server.Dialect], session.Quote(host), port,
 		session.Quote(g.Account.User), session.Quote(g.Login().Password))
+	if !g.TLS.Require && offersTLS {
+		return change + ", " + dialect.UnverifiedTLS[g.Server.Dialect]
+	}
 	if !g.TLS.Require {
-		return change + ", " + dialect.OptionalTLS[g.Server.Dialect]
+		return change + ", " + dialect.WithoutTLS[g.Server.Dialect]
 	}
 	change += ", " + dialect.RequiredTLS[g.Server.Dialect]
 	for _, file := range []struct{ name, path string }{{"CA", g.TLS.CA}, {"CERT", g.TLS.Cert}, {"KEY", g.TLS.Key}} {
@@ -27,6 +32,15 @@ func (g *Group) ChangeMaster(host, port string) string {
 		}
 	}
 	return change
+}
+
+// OffersTLS reports whether the server at addr accepts connections with TLS.
+func (g *Group) OffersTLS(ctx context.Context, addr string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
+	defer cancel()
+	c := g.Connect(addr)
+	defer c.Close()
+	return c.OffersTLS(ctx)
 }
 
 // Address returns host:port of a node's instance. The host is the attribute RSC_mysql_master_IP, or else the node's name.
@@ -40,7 +54,7 @@ func (g *Group) host(node string, permanent map[string]map[string]string) string
 
 // Link returns how the others connect to this node's instance.
 func (g *Group) Link(permanent map[string]map[string]string) optionfile.Link {
-	return optionfile.Link{Host: g.host(g.Node, permanent), Port: g.Port, TLS: g.TLS.Require}
+	return optionfile.Link{Host: g.host(g.Node, permanent), Port: g.Port}
 }
 
 // LinkBlocker names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.

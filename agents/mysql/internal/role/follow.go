@@ -43,7 +43,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	attached := now.Source == o.peers.Address(node, permanent) // it is already pointed at the current primary
 	if attached && !needsSetup(now) {
 		o.files.noteFollowing(last)
-		return nil
+		return o.turnToTLS(ctx, c, now)
 	}
 	active, err := o.attrs.Active(ctx)
 	if err != nil {
@@ -91,7 +91,7 @@ func hasPrimary(self string, notes map[string]lineage.Note) bool {
 // needsSetup reports whether replication is broken. It is false if the source has refused this replica's position,
 // because a new attempt would clear that error.
 func needsSetup(now session.Replication) bool {
-	return !now.PositionRefused && (!now.Fetching || !now.Applying || now.LoginDenied)
+	return !now.PositionRefused && (!now.Fetching || !now.Applying || now.LoginDenied || now.TLSFailed)
 }
 
 // replicateFrom makes this instance, whose note is own, a replica of from. It fails if their histories have diverged.
@@ -125,6 +125,10 @@ func (o *Operation) replicateFrom(
 	if err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
 	}
+	offersTLS, err := o.peers.OffersTLS(ctx, o.peers.Address(from.Node, permanent))
+	if err != nil {
+		return err
+	}
 	o.files.forgetFollowing()
 	// Reset the relay log: it is discarded anyway, and if a power cut has damaged it, CHANGE MASTER fails with error 1201. Also
 	// turn semi-sync off, which may still be on in a former primary and would make replicated commits wait.
@@ -146,7 +150,7 @@ func (o *Operation) replicateFrom(
 			return err
 		}
 	}
-	if err := c.Exec(ctx, o.peers.ChangeMaster(host, port), dialect.StartReplica[c.Dialect]); err != nil {
+	if err := c.Exec(ctx, o.peers.ChangeMaster(host, port, offersTLS), dialect.StartReplica[c.Dialect]); err != nil {
 		return err
 	}
 	o.log.Info("following", "primary", from.Node, "from", self.Applied.String())

@@ -100,6 +100,9 @@ func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 	if set, err = o.server.SettleLog(ctx, joined, o.log); err != nil {
 		return phaseWaiting, cmp.Or(o.attrs.Resign(ctx, notes), err) // the data may be gone
 	}
+	if err := o.server.ProvideCertificate(ctx, set); err != nil {
+		o.log.Warn("cannot create a certificate; starting the server without TLS", "err", err)
+	}
 	o.files.forgetFollowing()
 	o.server.CloneArgs = append(o.server.CloneArgs,
 		fmt.Sprintf("--server-id=%d", gtid.ServerID(o.op.Node, notes[o.op.Node].Term)))

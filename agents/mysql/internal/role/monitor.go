@@ -18,15 +18,16 @@ import (
 
 const lockedOut = "the server is running, but refuses the agent's login (%w): set test_user and test_passwd to an administrator's account"
 
-// WithEvents adds to a primary's monitor result a warning about scheduled events that are still disabled as on a replica.
-func (o *Operation) WithEvents(ctx context.Context, res resources.Result) resources.Result {
+// WithAdvisories adds to a primary's monitor result the warnings that do not affect a failover: about scheduled events that
+// are still disabled as on a replica, and about replication in plain text.
+func (o *Operation) WithAdvisories(ctx context.Context, res resources.Result) resources.Result {
 	if !ocferr.MayWarn(o.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
 		return res
 	}
 	if warning := o.events.Check(ctx); warning != nil {
-		return ocferr.Warn(o.op, res, ocferr.WithImpact(resources.ImpactAdvisory, warning))
+		res = ocferr.Warn(o.op, res, ocferr.WithImpact(resources.ImpactAdvisory, warning))
 	}
-	return res
+	return ocferr.Warn(o.op, res, o.checkEncryption(ctx))
 }
 
 // monitor monitors an instance in either role. A running server that may have the only copy of a write never fails.

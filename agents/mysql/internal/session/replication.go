@@ -50,6 +50,7 @@ func Seconds(lag string) (int, bool) {
 type Replication struct {
 	Configured   bool          // a source is set; otherwise all other fields are zero
 	Source       string        // host:port
+	TLS          bool          // it is configured to use TLS
 	Fetching     bool          // the I/O thread runs: it is connected, or trying to connect
 	Connected    bool          // implies Fetching; stays true for some seconds after the source has died
 	Applying     bool          // the SQL thread runs
@@ -62,6 +63,7 @@ type Replication struct {
 	FetchError      string // the last error of the I/O thread, or ""
 	PositionRefused bool   // the source does not have the transactions that the replica needs next
 	LoginDenied     bool   // the source has rejected the password
+	TLSFailed       bool   // the source offers no TLS, or the handshake has failed
 	ApplyError      string // the last error of the SQL thread; it may quote a password, so shorten it before showing it
 	ApplyErrno      string
 }
@@ -81,6 +83,7 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 		Lag:      s[dialect.ColumnLag[d]], FetchError: s["Last_IO_Error"],
 		PositionRefused: s["Last_IO_Errno"] == dialect.ErrnoMissingPosition[d], ApplyError: s["Last_SQL_Error"],
 		LoginDenied: s["Last_IO_Errno"] == "1045", ApplyErrno: s["Last_SQL_Errno"],
+		TLS: s[dialect.ColumnTLS[d]] == "Yes", TLSFailed: s["Last_IO_Errno"] == "2026",
 	}
 	r.KeepsBacklog = r.Fetching || r.Applying || dialect.Traits[d].KeepsBacklog
 	columns := optionfile.Settings{}
@@ -91,6 +94,16 @@ func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
 	r.Delay, _ = Seconds(s["SQL_Delay"])
 	r.Received, err = gtid.ParsePosition(s[dialect.ColumnReceived[d]])
 	return r, err
+}
+
+// OffersTLS reports whether the server accepts connections with TLS. The dialect need not be known.
+func (c *Session) OffersTLS(ctx context.Context) (bool, error) {
+	variables, err := c.Show(ctx, "VARIABLES", "have_ssl")
+	if have, known := variables["have_ssl"]; known || err != nil {
+		return have == "YES", err
+	}
+	status, err := c.Show(ctx, "STATUS", "Ssl_server_not_after") // MySQL only tells when the certificate in use expires
+	return status["ssl_server_not_after"] != "", err
 }
 
 // Variables returns the current values of the variables that [optionfile.Required] marks as Always.

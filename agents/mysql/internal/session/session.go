@@ -41,13 +41,17 @@ func (c *Session) Close() {
 
 // TLS is the TLS configuration for connections between instances. CA, Cert and Key are paths.
 type TLS struct {
-	Require       bool
+	Require       bool // if false, TLS is used where the server offers it, and the paths are ignored
 	CA, Cert, Key string
 }
 
-func (o TLS) config() (*tls.Config, error) {
-	if !o.Require {
-		return nil, nil
+// configs returns the configurations to try, in order. nil stands for plain text.
+func (o TLS) configs(network string) ([]*tls.Config, error) {
+	switch {
+	case network == "unix":
+		return []*tls.Config{nil}, nil
+	case !o.Require:
+		return []*tls.Config{{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}, nil}, nil
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.CA == ""} // as replicas without a CA do
 	if o.CA != "" {
@@ -65,7 +69,7 @@ func (o TLS) config() (*tls.Config, error) {
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
-	return c, nil
+	return []*tls.Config{c}, nil
 }
 
 // Open logs in with the first of the accounts that the server accepts.
@@ -81,33 +85,48 @@ func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *
 		c.Listener.Store(listenerOf(conn))
 		return conn, err
 	}
-	if cfg.TLS, c.openErr = o.config(); c.openErr != nil {
+	var configs []*tls.Config
+	if configs, c.openErr = o.configs(network); c.openErr != nil {
 		return c
 	}
-	logins := make(firstAccepted, len(accounts))
-	for i, a := range accounts {
-		cfg.User, cfg.Passwd = a.User, a.Password
-		if logins[i].Connector, c.openErr = driver.NewConnector(cfg); c.openErr != nil {
-			return c
+	transports := fallback{triesNext: isTLSFailure}
+	for _, cfg.TLS = range configs {
+		logins := fallback{triesNext: IsDenied}
+		for _, a := range accounts {
+			cfg.User, cfg.Passwd = a.User, a.Password
+			var login withOwnDefaults
+			if login.Connector, c.openErr = driver.NewConnector(cfg); c.openErr != nil {
+				return c
+			}
+			logins.connectors = append(logins.connectors, login)
 		}
+		transports.connectors = append(transports.connectors, logins)
 	}
-	c.DB = sql.OpenDB(logins)
+	c.DB = sql.OpenDB(transports)
 	c.DB.SetMaxOpenConns(1) // a single connection, so that SET SESSION applies to later statements
 	return c
 }
 
-// firstAccepted is a connector that tries several accounts in order, until one is not denied.
-type firstAccepted []withOwnDefaults
+// fallback is a connector that tries several others in order.
+type fallback struct {
+	connectors []sqldriver.Connector
+	triesNext  func(error) bool // reports whether the next connector may succeed after this error
+}
 
-func (f firstAccepted) Driver() sqldriver.Driver { return f[0].Driver() }
+func (f fallback) Driver() sqldriver.Driver { return f.connectors[0].Driver() }
 
-func (f firstAccepted) Connect(ctx context.Context) (conn sqldriver.Conn, err error) {
-	for _, login := range f {
-		if conn, err = login.Connect(ctx); !IsDenied(err) {
+func (f fallback) Connect(ctx context.Context) (conn sqldriver.Conn, err error) {
+	for _, connector := range f.connectors {
+		if conn, err = connector.Connect(ctx); err == nil || !f.triesNext(err) {
 			break
 		}
 	}
 	return conn, err
+}
+
+// isTLSFailure reports whether the server offers no TLS, or none that this program speaks.
+func isTLSFailure(err error) bool {
+	return errors.Is(err, driver.ErrNoTLS) || strings.Contains(err.Error(), "tls: ") // crypto/tls has no type for most of its errors
 }
 
 // quiet drops the driver's own log: errors are returned.
