@@ -262,7 +262,7 @@ func TestStopEscalation(t *testing.T) {
 		t.Fatal(err)
 	}
 	spare := w.op(resources.ActionStop, append(slices.Clone(params), "force_unmount=false")...)
-	if res := w.must(resources.ErrGeneric, spare); !strings.Contains(res.Reason, "sleep 60 (its working directory)") {
+	if res := w.must(resources.ErrGeneric, spare); !strings.Contains(res.Reason, "sleep (its working directory)") {
 		t.Errorf("the processes in the way are not named: %s", res.Reason)
 	}
 	if _, alive := proc.Find(gentle.Process.Pid); !alive {

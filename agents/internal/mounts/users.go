@@ -21,16 +21,10 @@ type User struct {
 	How string // "its working directory", "an open file"...
 }
 
+// String leaves out the process's arguments. They may have a password, and this text goes into logs and reports.
 func (u User) String() string {
-	command := u.Command
-	if len(command) > maxCommand {
-		command = command[:maxCommand] + "…"
-	}
-	return fmt.Sprintf("%d %s (%s)", u.PID, strings.ToValidUTF8(command, "?"), u.How)
+	return fmt.Sprintf("%d %s (%s)", u.PID, strings.ToValidUTF8(u.Name, "?"), u.How)
 }
-
-// maxCommand bounds what is shown of a command line.
-const maxCommand = 60
 
 // Users returns the processes that use something at or below dir, from their links in /proc, without touching the
 // files. The same path in a hidden mount, or in another namespace's own file system, does not count. It reads all

@@ -69,7 +69,7 @@ var fileDescriptions = map[string]string{
 // contents returns the list of what a report holds, and of what it lacks.
 func contents(parts []Part, s Span) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "From %s to %s. Secret values are redacted; keys and certificates are not included.\n", s.From.UTC().Format(time.RFC3339), s.To.UTC().Format(time.RFC3339))
+	fmt.Fprintf(&b, "From %s to %s. Secret values, arguments of commands and descriptions are redacted; keys and certificates are not included.\n", s.From.UTC().Format(time.RFC3339), s.To.UTC().Format(time.RFC3339))
 	for _, p := range parts {
 		fmt.Fprintf(&b, "\n%s\n", p.Node)
 		for _, f := range p.Files {

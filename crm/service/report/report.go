@@ -2,7 +2,7 @@
 //
 // Each node packs its own data ([Local]), and relays the archives of other nodes ([Server]). [Write] merges them, and adds a
 // table of contents that also lists what is missing. Only one file is in memory at a time. Keys and certificates are never
-// read, and secret values (crm/redact) are removed from all files.
+// read, and secret values (crm/redact), the arguments of commands and descriptions are removed from all files.
 package report
 
 import (
@@ -66,12 +66,12 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 	p.add("cib.xml", hide.document(root), nil)
 	events, err := l.Backend.Events(ctx, api.EventQuery{Since: s.From, Until: s.To})
 	p.add("events.txt", []byte(hide.text(eventLines(events))), err)
-	p.add("events.json", []byte(hide.text(asJSON(events))), nil)
+	p.add("events.json", hide.json(events), nil)
 	status, err := l.Backend.Status(ctx)
-	p.add("status.json", []byte(hide.text(asJSON(status))), err)
+	p.add("status.json", hide.json(status), err)
 	timing, err := l.Backend.Timing(ctx)
 	p.add("timing.json", []byte(asJSON(timing)), err)
-	p.add("changes.json", []byte(hide.text(asJSON(changes))), historyErr)
+	p.add("changes.json", hide.json(changes), historyErr)
 	p.add("version.txt", fmt.Appendf(nil, "systole %s\n%s %s/%s\n", l.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH), nil)
 	log, err := l.Log(ctx, s, maxLog)
 	p.add("systoled.log", []byte(hide.text(string(log))), err)
