@@ -3,7 +3,9 @@ package guard
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"systole/agents/guard/ruleset"
 	"systole/agents/internal/frame"
 	"systole/agents/internal/nstest"
 )
@@ -78,6 +81,33 @@ func TestSavedFirewall(t *testing.T) {
 				t.Errorf("%.20q: silence of %v should be %t", script, a, want)
 			}
 		}
+	}
+}
+
+// At boot, the firewall is loaded before a VLAN or a bond exists.
+func TestSavedFirewallLoadsWithoutOurDevice(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	n := mustOpen(t)
+	runNft(t, `table inet filter { chain input { type filter hook input priority 0; tcp dport { 23, 25 } drop comment "}"; }; }`)
+	own := runNft(t, "list ruleset")
+	late := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "lan+1"}, PeerName: "lan2"}
+	must(t, netlink.LinkAdd(late))
+	must(t, n.protect(Address{"lan+1", netipMust(vip4)}), n.protect(Address{"lan+1", netipMust(vip6)}), n.renew(time.Hour))
+	file := filepath.Join(t.TempDir(), "nftables.conf")
+	must(t, os.WriteFile(file, []byte("flush ruleset\n"+runNft(t, "list ruleset")), 0o600))
+
+	copies, err := ruleset.CleanSaved(filepath.Dir(file))
+	if err != nil || len(copies) != 1 {
+		t.Fatalf("kept %q: %v", copies, err)
+	}
+	runNft(t, "flush ruleset")
+	must(t, netlink.LinkDel(late))
+	t.Logf("loading the file as it was saved: %v", exec.Command("nft", "-f", copies[0]).Run()) // it depends on the kernel
+	runNft(t, `include "`+file+`";`)
+	if got := runNft(t, "list ruleset"); got != own {
+		t.Errorf("the firewall is\n%s\nwant\n%s", got, own)
 	}
 }
 

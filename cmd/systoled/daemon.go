@@ -517,6 +517,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.standby.Run(ctx) })
 	wait.Go(func() { d.mounts.Run(ctx) })
 	wait.Go(func() { d.claims.Run(ctx) })
+	wait.Go(func() { d.firewall.keepClean(ctx, d.log) })
 	wait.Go(func() { d.superviseSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
 	wait.Go(func() { d.handleSignals(ctx, stop) })

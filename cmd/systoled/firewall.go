@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -8,26 +10,54 @@ import (
 	"systole/crm/problem"
 )
 
-// This file warns if a firewall ruleset saved below /etc contains Systole's own rules, which a boot would then restore.
+// This file keeps Systole's own rules out of the firewall that is saved below /etc, and warns if it cannot.
 
-const checkFirewallEvery = 10 * time.Second
+const (
+	cleanFirewallEvery = 10 * time.Second
+	// lastCleaningTimeout is how long a daemon that ends waits for the files, because the disk may hang.
+	lastCleaningTimeout = 2 * time.Second
+)
 
-// savedFirewall has the result of the last check. The zero value is ready.
+// savedFirewall has the result of the last cleaning. The zero value is ready.
 type savedFirewall struct {
-	mu       sync.Mutex
-	checking bool
-	checked  time.Time
-	fault    error
+	mu    sync.Mutex
+	fault error
 }
 
-// problems returns the result of the last check, and starts the next in the background, because the disk may hang.
+// keepClean cleans the saved firewall until ctx is done, and once more then: an administrator often saves it just before a reboot.
+func (f *savedFirewall) keepClean(ctx context.Context, log *slog.Logger) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			f.clean(log)
+			select {
+			case <-ctx.Done():
+			case <-time.After(cleanFirewallEvery):
+			}
+		}
+		f.clean(log)
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(lastCleaningTimeout):
+	}
+}
+
+func (f *savedFirewall) clean(log *slog.Logger) {
+	copies, fault := ruleset.CleanSaved("/etc")
+	for _, kept := range copies {
+		log.Warn("removed Systole's rules from the saved firewall, which might not have loaded at boot with them", "copy", kept)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.fault = fault
+}
+
 func (f *savedFirewall) problems(node string) []problem.Problem {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.checking && time.Since(f.checked) > checkFirewallEvery {
-		f.checking = true
-		go f.check()
-	}
 	if f.fault == nil {
 		return nil
 	}
@@ -35,13 +65,4 @@ func (f *savedFirewall) problems(node string) []problem.Problem {
 		Kind: problem.Machine, Subject: "saved firewall", SeenBy: node, Nodes: []string{node}, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "The saved firewall of node " + node + " contains Systole's rules", Cause: f.fault.Error() + ".",
 	}}
-}
-
-func (f *savedFirewall) check() {
-	fault := ruleset.CheckSaved("/etc")
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.fault = fault
-	f.checked = time.Now()
-	f.checking = false
 }
