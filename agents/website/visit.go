@@ -27,6 +27,30 @@ func Visit(ctx context.Context, url, docroot string) (answered bool, _ error) {
 	return front.Status != 0, err
 }
 
+// Answer is a web server's response.
+type Answer struct {
+	Status int
+	Body   []byte
+	// ForAnotherName is true if it came over HTTPS with a certificate that is not for the requested host name.
+	ForAnotherName bool
+}
+
+// Fetch requests a URL from the web server at address, which is HOST:PORT. It follows the redirects that keep the host name.
+func Fetch(ctx context.Context, url, address string) (Answer, error) {
+	target, err := pagecheck.ParseURL(url)
+	if err != nil {
+		return Answer{}, err
+	}
+	path := target.Path
+	target.Path = ""
+	page, err := pagecheck.Site{URL: target, Address: address}.Get(ctx, path)
+	answer := Answer{Status: page.Status, Body: page.Body}
+	if page.Certificate != nil {
+		answer.ForAnotherName = page.Certificate.VerifyHostname(target.Hostname()) != nil
+	}
+	return answer, err
+}
+
 // Distrust says why a client on this machine would reject a chain, which begins with the site's certificate.
 func Distrust(chain []*x509.Certificate) error {
 	return pagecheck.Distrust(chain[0], chain[1:], time.Now())

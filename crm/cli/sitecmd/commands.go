@@ -43,7 +43,7 @@ func Commands() []*shell.Command {
 			Example: "crm site import /root/blog /root/blog.sql",
 		},
 		{
-			Name: "backup", Args: "FILE", Short: "Back up the web site's files and all databases", Min: 1, Max: 1, Run: onSite(siteBackup),
+			Name: "backup", Args: "FILE", Short: "Back up the web site's files, all databases and the servers' configuration", Min: 1, Max: 1, Run: onSite(siteBackup),
 			Long:    "Run this on the active machine of a lamp-pair site. The site keeps running. FILE is a compressed tar archive; crm -F overwrites it.",
 			Example: "crm site backup /var/backups/site.tar.gz",
 		},
@@ -51,10 +51,13 @@ func Commands() []*shell.Command {
 			Name: "restore", Args: "FILE", Short: "Replace the web site with a backup", Min: 1, Max: 1, Run: onSite(siteRestore),
 			Flags: func(fs *pflag.FlagSet) {
 				yes(fs)
-				fs.Bool("only-site", false, "leave the other databases, and your own directories in /srv/site, as they are")
-				fs.Bool("dry-run", false, "try the backup, and change nothing")
+				fs.StringArray("also", nil, "also take back the database, or the directory in /srv/site, with this `NAME`")
+				fs.Bool("all", false, "take back all databases, accounts and directories")
+				fs.Bool("only-site", false, "do not even restore the other databases and directories that are missing")
+				fs.Bool("dry-run", false, "check the backup, and change nothing")
 			},
-			Long:    "Run this on the active machine of a lamp-pair site. The backup is tried before the site is stopped, and what it replaces is kept.",
+			Long: "Run this on the active machine of a lamp-pair site. The backup is checked before the site is stopped, and what it replaces is kept. " +
+				"Other databases, accounts and directories are restored only if they are missing. The command names the configuration files that differ from the backup's.",
 			Example: "crm site restore /var/backups/site.tar.gz",
 		},
 		scheduleCommand(),
@@ -138,7 +141,12 @@ func siteBackup(ctx context.Context, c *shell.Call, s site.Site) error {
 }
 
 func siteRestore(ctx context.Context, c *shell.Call, s site.Site) error {
-	s.OnlySite, _ = c.Flags.GetBool("only-site")
+	s.Scope.Also, _ = c.Flags.GetStringArray("also")
+	s.Scope.All, _ = c.Flags.GetBool("all")
+	s.Scope.OnlySite, _ = c.Flags.GetBool("only-site")
+	if s.Scope.All && s.Scope.OnlySite {
+		return exit.Errorf(exit.Usage, "specify only one of --all and --only-site")
+	}
 	s.DryRun, _ = c.Flags.GetBool("dry-run")
 	if s.DryRun {
 		if err := s.Restore(ctx, c.Args[0]); err != nil {
@@ -147,9 +155,9 @@ func siteRestore(ctx context.Context, c *shell.Call, s site.Site) error {
 		c.IO.Printf("The backup can be restored; nothing was changed.\n")
 		return nil
 	}
-	what := "all files and databases"
-	if s.OnlySite {
-		what = "the site's files and database"
+	what := strings.Join(append([]string{"the site's files and database"}, s.Scope.Also...), " and ")
+	if s.Scope.All {
+		what = "all files and databases"
 	}
 	if err := c.Confirm(ctx, "Replace "+what+" with "+c.Args[0]+" (y/n)? "); err != nil {
 		return err
@@ -237,7 +245,7 @@ func onSite(run func(context.Context, *shell.Call, site.Site) error) func(contex
 		if err != nil {
 			return err
 		}
-		unlock, err := s.Lock()
+		unlock, err := s.Lock(ctx)
 		if err != nil {
 			return err
 		}

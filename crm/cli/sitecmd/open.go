@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"systole/agents/website"
@@ -12,6 +13,7 @@ import (
 	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/readiness"
 	"systole/crm/service/secret"
 	"systole/crm/setup/site"
 	"systole/crm/setup/template/lamp"
@@ -62,12 +64,30 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 		WordPress: site.Account{
 			Database: cmp.Or(param(app, "db_name"), "wordpress"), User: cmp.Or(param(app, "db_user"), "wordpress"), Password: param(app, "db_password"),
 		},
-		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
-		Cluster:     siteResources{c, app.ID, setup},
-		Visit:       website.Visit,
-		Notify:      func(text string) { c.IO.Println(text) },
+		TablePrefix:   cmp.Or(param(app, "table_prefix"), "wp_"),
+		Cluster:       siteResources{c, app.ID, setup},
+		Configuration: configurationOf(view, setup),
+		Visit:         website.Visit,
+		Fetch:         website.Fetch,
+		Notify:        func(text string) { c.IO.Println(text) },
 	}
 	return s, err
+}
+
+// configurationOf returns the patterns of the servers' configuration: the template's, and those in /etc that the owner has added to the
+// group's same-files. The mirror's files are left out, because they describe the machines and not the site.
+func configurationOf(view *effective.View, setup lamp.Setup) []string {
+	patterns := slices.Clone(setup.ServerFiles)
+	group, found := view.Resource(catalog.Lamp.Group())
+	if !found {
+		return patterns
+	}
+	for _, pattern := range strings.Fields(view.Meta(group)[readiness.SameFiles]) {
+		if strings.HasPrefix(pattern, "/etc/") && !strings.HasPrefix(pattern, "/etc/drbd") {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
 }
 
 // siteResources controls the site's resources with the commands that a person would type.

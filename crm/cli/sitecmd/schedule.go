@@ -23,12 +23,13 @@ import (
 
 func scheduleCommand() *shell.Command {
 	return &shell.Command{
-		Name: "schedule", Args: "[DIRECTORY]", Short: "Back up the web site every day", Max: 1, Run: siteSchedule,
-		Long: "Run this on the active machine of a lamp-pair site. It makes a first backup in DIRECTORY. From then on, whichever machine is active makes one " +
-			"every day, and crm health warns if one fails or is overdue. Without arguments, the command shows the schedule and the last backup.",
+		Name: "schedule", Args: "[DIRECTORY]", Short: "Show or change the web site's daily backup", Max: 1, Run: siteSchedule,
+		Long: "The active machine of a lamp-pair site makes a backup every day, by default in " + sitebackup.DefaultDirectory + ", and crm health warns if one " +
+			"fails or is overdue. Without arguments, the command shows the schedule and the last backup. To change the schedule, run it on the active " +
+			"machine with a DIRECTORY, in which it makes a backup at once.",
 		Flags: func(fs *pflag.FlagSet) {
-			fs.Int("keep", 7, "keep this `NUMBER` of backups in the directory")
-			fs.String("at", "03:30", "the local `TIME` of day")
+			fs.Int("keep", sitebackup.DefaultKeep, "keep this `NUMBER` of backups in the directory")
+			fs.String("at", sitebackup.DefaultTime, "the local `TIME` of day")
 			fs.Bool("now", false, "make a scheduled backup now")
 			fs.Bool("if-due", false, "make one only if it is due, as the timer does")
 			fs.Bool("off", false, "end the schedule, and keep the backups")
@@ -61,16 +62,33 @@ func siteSchedule(ctx context.Context, c *shell.Call) error {
 	case mode == "":
 		showSchedule(ctx, c, schedule)
 	case mode == "off":
-		return setSchedule(ctx, c, sitebackup.Schedule{})
+		return setSchedule(ctx, c, sitebackup.Schedule{Off: true})
 	case mode == "now" && !schedule.Exists():
 		return exit.Errorf(exit.NoSuch, "no backups are scheduled; run crm site schedule DIRECTORY")
-	case mode == "now", schedule.Due(c.Now().Local()), !schedule.HasFailed() && lastBackupIsGone(ctx, c, schedule):
-		backUp := onSite(func(ctx context.Context, c *shell.Call, s site.Site) error {
-			return runScheduledBackup(ctx, c, s, schedule)
-		})
-		return backUp(ctx, c)
+	case mode == "now", isDue(ctx, c, schedule):
+		return onSite(runScheduledBackup)(ctx, c)
 	}
 	return nil
+}
+
+func isDue(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule) bool {
+	return schedule.Due(c.Now().Local()) || !schedule.HasFailed() && lastBackupIsGone(ctx, c, schedule)
+}
+
+// ScheduleByDefault gives the site the default schedule, unless its owner has chosen one, or none. It prints the schedule. The timer of
+// the active machine makes the first backup.
+func ScheduleByDefault(ctx context.Context, c *shell.Call) error {
+	var current sitebackup.Schedule
+	err := editSchedule(ctx, c, func(schedule *sitebackup.Schedule) {
+		if !schedule.IsChosen() {
+			*schedule = sitebackup.Default(c.Now())
+		}
+		current = *schedule
+	})
+	if err == nil && current.Exists() {
+		c.IO.Printf("%s To change that, see crm site schedule --help.\n", describe(current))
+	}
+	return err
 }
 
 // beginSchedule makes a first backup, and records the schedule only if that has worked.
@@ -103,8 +121,23 @@ func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 }
 
 // runScheduledBackup makes one backup, and records its success or failure in the CIB.
-func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule) error {
+func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site) error {
+	doc, err := c.Source.Read(ctx) // the command for which this one has waited may have changed the schedule
+	if err != nil {
+		return err
+	}
+	schedule := sitebackup.Read(doc.Root())
+	byTimer, _ := c.Flags.GetBool("if-due")
+	if !schedule.Exists() || byTimer && !isDue(ctx, c, schedule) {
+		return nil
+	}
 	attempt, failure := attemptBackup(ctx, c, s, schedule)
+	if errors.Is(failure, site.ErrNoSite) && !schedule.HasSaved() {
+		if byTimer {
+			return awaitSite(ctx, c, schedule)
+		}
+		return failure
+	}
 	if failure == nil {
 		c.IO.Printf("The backup is in %s.\n", attempt.Detail)
 	}
@@ -114,6 +147,14 @@ func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site, schedul
 			current.Saved, current.Failed = attempt, sitebackup.Attempt{}
 		}
 	}))
+}
+
+// awaitSite keeps a schedule from becoming overdue while there is no site to back up. It writes to the CIB only twice a day.
+func awaitSite(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule) error {
+	if c.Now().Sub(schedule.Since).Abs() < 12*time.Hour && !schedule.HasFailed() {
+		return nil
+	}
+	return editSchedule(ctx, c, func(current *sitebackup.Schedule) { current.Since, current.Failed = c.Now(), sitebackup.Attempt{} })
 }
 
 // maxBackupError bounds what a failure puts into the CIB, in characters.
@@ -151,11 +192,15 @@ func editSchedule(ctx context.Context, c *shell.Call, edit func(*sitebackup.Sche
 }
 
 func lastBackupIsGone(ctx context.Context, c *shell.Call, s sitebackup.Schedule) bool {
-	if !s.Exists() || !c.Source.Live() {
+	if !s.HasSaved() || !c.Source.Live() {
 		return false
 	}
 	node, err := c.LocalName(ctx)
 	return err == nil && site.LastIsGone(s, node)
+}
+
+func describe(s sitebackup.Schedule) string {
+	return fmt.Sprintf("The active machine backs up the site every day at %s, and keeps the last %d in %s.", s.At.Format(sitebackup.Clock), s.Keep, s.Directory)
 }
 
 func showSchedule(ctx context.Context, c *shell.Call, s sitebackup.Schedule) {
@@ -163,8 +208,12 @@ func showSchedule(ctx context.Context, c *shell.Call, s sitebackup.Schedule) {
 		c.IO.Printf("No backups are scheduled.\n")
 		return
 	}
-	c.IO.Printf("The active machine backs up the site every day at %s, and keeps the last %d in %s.\n", s.At.Format(sitebackup.Clock), s.Keep, s.Directory)
-	c.IO.Printf("Last backup: %s\n", s.Saved)
+	c.IO.Println(describe(s))
+	if s.HasSaved() {
+		c.IO.Printf("Last backup: %s\n", s.Saved)
+	} else {
+		c.IO.Printf("No backup has been made yet; the first is due within ten minutes, once there is a site.\n")
+	}
 	if lastBackupIsGone(ctx, c, s) {
 		c.IO.Printf("That file no longer exists; to make a new backup, run crm site schedule --now on the active machine.\n")
 	}

@@ -2,6 +2,7 @@ package templatecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -145,6 +146,9 @@ func (s *session) apply(ctx context.Context, site template.Site, plan template.P
 		if err := s.checkRunning(ctx, site); err != nil {
 			return err
 		}
+		if err := s.checkServedFromStorage(ctx, site); err != nil {
+			return err
+		}
 		if wasPrepared {
 			s.printDone()
 		} else {
@@ -265,10 +269,15 @@ func (s *session) load(ctx context.Context, site template.Site, plan template.Pl
 		}
 		s.IO.Println("The other machine has just loaded the same configuration.")
 	}
-	if err := s.Idle(ctx); err != nil {
-		return err
+	err := s.Idle(ctx)
+	if err == nil {
+		err = s.checkRunning(ctx, site)
 	}
-	return s.checkRunning(ctx, site)
+	if err == nil {
+		err = s.checkServedFromStorage(ctx, site)
+	}
+	// A site that starts only after a repair needs its backup too. This comes last, because the first backup removes the check's probe.
+	return errors.Join(err, s.scheduleBackup(context.WithoutCancel(ctx), site))
 }
 
 // checkRunning returns an error unless each required resource of the site, including its fence devices, is running. Most may run

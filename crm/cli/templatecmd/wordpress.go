@@ -3,21 +3,29 @@ package templatecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"systole/crm/admin/source"
 	"systole/crm/cli/sitecmd"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/service/inspect"
 	"systole/crm/setup/site"
 	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"
 	"systole/crm/setup/template/lamp"
+	"systole/crm/view/sitebackup"
 )
 
-// This file installs WordPress's files for lamp-pair, for a new site or during an update. It calls crm/setup/site.
+// This file installs WordPress's files for lamp-pair, for a new site or during an update. It also schedules the site's
+// backup, and checks from where the site is served. It calls crm/setup/site.
 
 // absoluteArchive makes a relative path in archive= absolute, because the daemons must find the file.
 func absoluteArchive(answers form.Answers) (err error) {
@@ -72,6 +80,9 @@ func (a webApplication) describe() (first, last []string) {
 	if a.change.Active && a.change.Setup().OwnApp {
 		last = []string{"close the files that hold the database password to this machine's other users"}
 	}
+	if a.change.Active {
+		last = append(last, "back up the site every day in "+sitebackup.DefaultDirectory+", unless crm site schedule has been told otherwise")
+	}
 	return first, last
 }
 
@@ -87,7 +98,7 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 		return err
 	}
 	running.Setup = u.Setup()
-	unlock, err := running.Lock()
+	unlock, err := running.Lock(ctx)
 	if err != nil {
 		return err
 	}
@@ -125,6 +136,75 @@ func (a webApplication) beforeCommit(ctx context.Context) error {
 		return nil
 	}
 	return a.files().HidePasswords(ctx)
+}
+
+// afterCommit schedules the backup, and makes two checks that need the running site. Those only warn, because the site served before.
+func (a webApplication) afterCommit(ctx context.Context) error {
+	if err := sitecmd.ScheduleByDefault(ctx, a.s.Call); err != nil {
+		return err
+	}
+	if err := a.s.Idle(ctx); err != nil {
+		return err
+	}
+	running, err := sitecmd.Open(ctx, a.s.Call)
+	if err == nil {
+		running.Setup = a.change.Setup() // the new answers are not saved yet
+		err = errors.Join(running.NarrowGrant(ctx), proveStorage(ctx, running))
+	}
+	if err != nil {
+		a.s.Warn("%s", err)
+	}
+	return nil
+}
+
+// proveStorage holds the site's lock, because a backup removes all probes.
+func proveStorage(ctx context.Context, running site.Site) error {
+	unlock, err := running.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return running.ProveStorage(ctx)
+}
+
+// checkServedFromStorage proves that a lamp-pair site which has been set up is served from its storage. A machine that is not active
+// cannot write there, so it asks for the probe that a new site has until its first backup.
+func (s *session) checkServedFromStorage(ctx context.Context, planned template.Site) error {
+	if _, isWebSite := lamp.SetupOf(planned); !isWebSite || !slices.Contains(planned.Nodes.List(), s.Here) || s.Force() {
+		return nil
+	}
+	running, err := sitecmd.Open(ctx, s.Call)
+	if err != nil {
+		return err
+	}
+	pattern := filepath.Join(running.ServedDir(), datastep.ProbePattern)
+	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{
+		Template: catalog.Lamp.Key(), Files: []string{pattern, catalog.LampDatabaseDir, lamp.SubstituteMarker},
+	})
+	if err != nil {
+		return source.WithExitCode(err)
+	}
+	for _, m := range machines {
+		probe, hasProbe := m.Files[pattern]
+		switch isActive := planned.Values.IsActive(m); {
+		case isActive && m.Node == s.Here:
+			err = proveStorage(ctx, running)
+		case isActive && hasProbe:
+			err = running.CheckProbe(ctx, probe.Path, running.Address)
+		}
+	}
+	if err != nil {
+		return exit.Errorf(exit.Unsatisfied, "the site is running, but %w\nto check again, run %s on the active machine", err, s.template.Names().Command("--apply"))
+	}
+	return nil
+}
+
+// scheduleBackup gives a lamp-pair site that has just been loaded its daily backup.
+func (s *session) scheduleBackup(ctx context.Context, planned template.Site) error {
+	if _, isWebSite := lamp.SetupOf(planned); !isWebSite {
+		return nil
+	}
+	return sitecmd.ScheduleByDefault(ctx, s.Call)
 }
 
 // packagedSite finds the distribution's WordPress and its settings, from the parameters of the resource wordpress.

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,16 +17,17 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/exit"
+	"systole/crm/setup/template/datastep"
 )
 
-// This file writes and reads backups. A backup is an ordinary tar archive of the site's files, with a dump among them.
+// This file writes backups. A backup is an ordinary tar archive of the site's files, with the dumps and the servers' configuration among them.
 
-// databaseFiles are the files that a backup may have in place of the database server's directory.
-var databaseFiles = []string{dumpFile, othersFile, grantsFile, inPlaceFile}
+// addedFiles are the entries that a backup may have besides the site's files.
+var addedFiles = []string{dumpFile, othersFile, grantsFile, inPlaceFile, configurationDir}
 
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
 func contentOf(dir string) (names []string, err error) {
-	others := append([]string{databaseDir, incomingDir, "sessions", opcacheDir, "lost+found"}, databaseFiles...)
+	others := append([]string{databaseDir, incomingDir, "sessions", opcacheDir, unfinishedFile, "lost+found"}, addedFiles...)
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {
@@ -42,6 +44,17 @@ func (e Incomplete) Error() string { return e.archive + " is written, but " + e.
 
 // Backup writes an archive while the site runs. It dumps the database first, so that every upload in the dump is included.
 func (s Site) Backup(ctx context.Context, archive string) error {
+	return s.backUpLeaving(ctx, archive, reserve)
+}
+
+// errNoRoom is in the error of a backup for which its file system has too little space.
+var errNoRoom = errors.New("no room for the backup")
+
+// ErrNoSite is the error of a backup if nothing has been installed or imported yet.
+var ErrNoSite = errors.New("there is no site to back up yet")
+
+// backUpLeaving writes an archive, unless that would leave fewer than some bytes free on its file system.
+func (s Site) backUpLeaving(ctx context.Context, archive string, bytes uint64) error {
 	dir, err := realPath(filepath.Dir(archive))
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
@@ -49,8 +62,9 @@ func (s Site) Backup(ctx context.Context, archive string) error {
 	if err := s.checkOutside(dir); err != nil {
 		return err
 	}
-	full := exit.Errorf(exit.CantCreate, "%s has no room for the backup; free some space, or keep fewer backups", dir)
-	return whileRoomIn(ctx, dir, full, func(ctx context.Context) error { return s.writeBackup(ctx, dir, archive) })
+	room := room{dir: dir, reserve: bytes}
+	room.full = exit.Errorf(exit.CantCreate, "%s has %w, which leaves %d MiB free; free some space, or choose another directory", dir, errNoRoom, bytes>>20)
+	return room.during(ctx, func(ctx context.Context) error { return s.writeBackup(ctx, room, archive) })
 }
 
 func (s Site) checkOutside(dir string) error {
@@ -63,8 +77,9 @@ func (s Site) checkOutside(dir string) error {
 // workPrefix begins the name of the directory, beside the archive, in which a backup is made.
 const workPrefix = ".site-backup-"
 
-func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
-	work, err := os.MkdirTemp(dir, workPrefix)
+func (s Site) writeBackup(ctx context.Context, room room, archive string) error {
+	datastep.RemoveProbes(s.Dir, s.ServedDir())
+	work, err := os.MkdirTemp(room.dir, workPrefix)
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
 	}
@@ -73,19 +88,22 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 	if err != nil {
 		return err
 	}
-	dumps := slices.DeleteFunc(slices.Clone(databaseFiles), func(name string) bool { return !exists(filepath.Join(work, name)) })
+	if err := s.saveConfiguration(ctx, filepath.Join(work, configurationDir)); err != nil {
+		return err
+	}
+	added := slices.DeleteFunc(slices.Clone(addedFiles), func(name string) bool { return !exists(filepath.Join(work, name)) })
 	names, err := contentOf(s.Dir)
 	if err != nil {
 		return err
 	}
 	err = writeLarge(archive, func(w io.Writer) error {
-		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"--sparse", "-czf", "-", "-C", work}, dumps, []string{"-C", s.Dir, "--"}, names)...)
+		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"--sparse", "-czf", "-", "-C", work}, added, []string{"-C", s.Dir, "--"}, names)...)
 		tar.Stdout = w
 		err := run(tar)
 		if status, ok := errors.AsType[*exec.ExitError](err); ok && status.ExitCode() == tarSawChanges {
-			return nil
+			err = nil
 		}
-		return err
+		return cmp.Or(room.check(), err) // a small backup ends before the next periodic check
 	})
 	if err != nil {
 		return err
@@ -135,7 +153,11 @@ func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ erro
 			return "", err
 		}
 	}
-	if err := s.saveOthers(ctx, db, a, dir); err != nil {
+	others, err := db.otherDatabases(ctx, a.Database)
+	if err != nil {
+		return "", err
+	}
+	if err := s.saveOthers(ctx, db, a, others, dir); err != nil {
 		return "", err
 	}
 	switch {
@@ -144,94 +166,9 @@ func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ erro
 	case s.wordpressDatabase(a) != "":
 		return s.currentGap(ctx, db, s.wordpressDatabase(a))
 	case s.hasOnlyPlaceholder() && !exists(filepath.Join(dir, othersFile)):
-		return "", exit.Errorf(exit.Unsatisfied,
-			"there is no site to back up yet; install one in %s, or bring one in with crm site import", s.path(ownDir))
+		return "", exit.Errorf(exit.Unsatisfied, "%w; install one in %s, or bring one in with crm site import", ErrNoSite, s.path(ownDir))
 	}
 	return "", nil
-}
-
-// Restore replaces the site with a backup: an archive, an unpacked archive, or a previous-* directory of replaced content.
-func (s Site) Restore(ctx context.Context, backup string) error {
-	backup, err := realPath(backup)
-	if err != nil {
-		return exit.With(exit.NoInput, err)
-	}
-	return s.replace(ctx, content{fill: func(ctx context.Context, incoming string) error {
-		if err := s.unpack(ctx, backup, incoming); err != nil {
-			return err
-		}
-		if err := secureUnpacked(incoming); err != nil {
-			return err
-		}
-		if s.OnlySite {
-			if err := dropAllButSite(incoming); err != nil {
-				return err
-			}
-		}
-		if err := checkOthers(ctx, incoming); err != nil {
-			return err
-		}
-		if tree := filepath.Join(incoming, ownDir); s.OwnApp && exists(tree) {
-			return s.checkExposure(tree)
-		}
-		return nil
-	}})
-}
-
-// dropAllButSite deletes the other databases and the administrator's own directories from an unpacked backup, for --only-site.
-func dropAllButSite(incoming string) error {
-	if isInPlaceBackup(incoming) {
-		return exit.Errorf(exit.Usage,
-			"this site was not imported, so the backup does not say which database is its own; leave out --only-site")
-	}
-	own := []string{dumpFile, accountFile, ownDir, contentDir, ".htaccess", "settings.php", tlsDir, certificatesDir, certbotDir}
-	entries, err := os.ReadDir(incoming)
-	for _, e := range entries {
-		if !slices.Contains(own, e.Name()) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(incoming, e.Name())))
-		}
-	}
-	return err
-}
-
-func (s Site) unpack(ctx context.Context, backup, incoming string) error {
-	if isBackup(backup) {
-		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
-	}
-	overlong := strings.Repeat("?", maxPath+1) + "*" // a tar pattern for any path longer than maxPath
-	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong, "-xf", backup, "-C", incoming)
-	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
-	if err := run(tar); err != nil {
-		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
-	}
-	list := exec.CommandContext(ctx, "tar", "--record-size=1M", "--wildcards", "-tf", backup, overlong)
-	list.Env = tar.Env
-	if paths, _ := list.Output(); len(paths) > 0 { // tar fails if there are none
-		s.Notify(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
-	}
-	return nil
-}
-
-// secureUnpacked restricts the unpacked directory and its dumps to root, because unpacking has set the backup's owners
-// and modes. It refuses a dump that is not a regular file.
-func secureUnpacked(incoming string) error {
-	if err := errors.Join(os.Chown(incoming, os.Geteuid(), -1), os.Chmod(incoming, 0o700)); err != nil {
-		return err
-	}
-	for _, name := range []string{dumpFile, othersFile, grantsFile, accountFile} {
-		path := filepath.Join(incoming, name)
-		info, err := os.Lstat(path)
-		if err != nil { // checkKind says what is missing
-			continue
-		}
-		if !info.Mode().IsRegular() {
-			return exit.Errorf(exit.DataErr, "%s in the backup is not a regular file; replace it with a copy", name)
-		}
-		if err := os.Chmod(path, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // writeLarge writes a file atomically; only root can read it. It buffers large blocks, because the storage may be mounted with

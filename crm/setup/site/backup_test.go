@@ -66,14 +66,16 @@ func (w *world) losesAndRestores(setDefaultRole string) {
 	w.sql("UPDATE shop.orders SET goods = 'jam'; DROP DATABASE reports; DROP DATABASE `my-blog`; DROP USER seller@localhost, me@localhost; DROP ROLE clerks")
 
 	only, dry := w.Site, w.Site
-	only.OnlySite, dry.DryRun = true, true
+	only.Scope.OnlySite, dry.DryRun = true, true
 	w.must(dry.Restore(ctx, archive), only.Restore(ctx, archive))
 	w.serves("blog")
 	if got := w.query("SELECT * FROM shop.orders"); got != "jam" || exists(w.path("shop")) || w.stops != 2 {
 		w.Errorf("the shop has %q, and its directory: %v; %d stops", got, exists(w.path("shop")), w.stops)
 	}
 
-	w.must(w.Restore(ctx, archive))
+	all := w.Site
+	all.Scope.All = true
+	w.must(all.Restore(ctx, archive))
 	got := strings.Join([]string{
 		w.answer(Account{User: "seller", Password: "it's"}, "SELECT * FROM reports.sold"),
 		w.answer(Account{User: "me", Password: "it's"}, "SELECT * FROM shop.orders"),
@@ -84,7 +86,7 @@ func (w *world) losesAndRestores(setDefaultRole string) {
 	}
 
 	replaced, _ := filepath.Glob(w.path(previousPrefix+"*", othersFile))
-	w.must(w.Restore(ctx, filepath.Dir(replaced[0])), os.Truncate(replaced[0], 1000))
+	w.must(all.Restore(ctx, filepath.Dir(replaced[0])), os.Truncate(replaced[0], 1000))
 	if got := w.query("SELECT * FROM shop.orders"); got != "jam" {
 		w.Errorf("after going back, the shop has %q", got)
 	}

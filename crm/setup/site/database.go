@@ -1,6 +1,7 @@
 package site
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -19,8 +20,8 @@ import (
 	"systole/crm/exit"
 )
 
-// This file creates, dumps and loads the site's database. The dump is loaded as the site's own database user, never as root, so
-// its statements cannot touch another database.
+// This file creates, dumps and loads the site's database. An imported dump is loaded as the site's own database user, never
+// as root, so its statements cannot touch another database.
 
 // Account is a database, and the user who owns it.
 type Account struct {
@@ -136,7 +137,55 @@ func (s Site) create(ctx context.Context, db server, a Account) error {
 		db.exec(ctx, "DROP DATABASE IF EXISTS "+quoted(a.Database)),
 		db.exec(ctx, "CREATE DATABASE "+quoted(a.Database)+" CHARACTER SET utf8mb4"),
 		s.ensureUser(ctx, db, a),
-		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
+		s.grantDatabase(ctx, db, a))
+}
+
+// noSuchGrant is the server's error number for revoking a right that the user does not have.
+const noSuchGrant = 1141
+
+// grantDatabase gives an account all rights on its database, and on no other. In a grant, "_" and "%" are wildcards unless they are
+// escaped. Releases up to 1.4.0 did not escape them, so that the user of my_blog also got my-blog; such a grant is revoked.
+func (s Site) grantDatabase(ctx context.Context, db server, a Account) error {
+	user := login{user: a.User, host: "localhost"}.String()
+	pattern := strings.NewReplacer(`\`, `\\`, "_", `\_`, "%", `\%`).Replace(a.Database)
+	// With this setting, MySQL has no wildcards. MariaDB does not know it.
+	if partialRevokes, _ := db.column(ctx, "SELECT @@partial_revokes"); slices.Contains(partialRevokes, "1") {
+		pattern = a.Database
+	}
+	if err := db.exec(ctx, "GRANT ALL ON "+quoted(pattern)+".* TO "+user); err != nil || pattern == a.Database {
+		return err
+	}
+	err := db.exec(ctx, "REVOKE ALL ON "+quoted(a.Database)+".* FROM "+user)
+	if refusal, refused := errors.AsType[*driver.MySQLError](err); refused && refusal.Number == noSuchGrant {
+		return nil
+	}
+	return err
+}
+
+// NarrowGrant corrects the rights of a running site whose database has a wildcard in its name; see grantDatabase.
+func (s Site) NarrowGrant(ctx context.Context) error {
+	a, err := s.accountIn(s.Dir)
+	if err != nil || !strings.ContainsAny(a.Database, "_%") {
+		return err
+	}
+	db, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	// The owner may have replaced the grant with narrower ones.
+	const unescaped = "SELECT db FROM mysql.db WHERE db = ? AND user = ? AND host = 'localhost' AND drop_priv = 'Y'"
+	if found, err := db.column(ctx, unescaped, a.Database, a.User); found == nil {
+		return err
+	}
+	return s.grantDatabase(ctx, db, a)
+}
+
+// hasContent reports whether a database exists, and has a table, a view or a routine.
+func (db server) hasContent(ctx context.Context, database string) (bool, error) {
+	const routines = "SELECT routine_name FROM information_schema.routines WHERE routine_schema = ?"
+	found, err := db.column(ctx, selectTables+" UNION ALL "+routines, database, database)
+	return found != nil, err
 }
 
 // ensureUser creates a user, or sets its password if that differs: a server's policy may refuse the same password again.
@@ -209,12 +258,18 @@ func (s Site) dump(ctx context.Context, database, path string) error {
 }
 
 func (s Site) dumpWith(ctx context.Context, path string, databases []string, options ...string) error {
-	skipped, err := s.skipStaleViews(ctx, databases)
+	db, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
+	defer db.Close()
+	skipped, err1 := s.skipStaleViews(ctx, db, databases)
+	specific, err2 := s.serverDumpOptions(ctx, db, databases)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
 	const unlocked = "--skip-add-locks" // a locked table cannot use its sequence
-	args := slices.Concat(options, skipped, []string{unlocked, "--"}, databases)
+	args := slices.Concat(options, skipped, specific, []string{unlocked, "--"}, databases)
 	return writeLarge(path, func(w io.Writer) error {
 		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, append([]string{"--single-transaction", "--routines", "--events", "--hex-blob"}, args...)...)
 		cmd.Stdout = w
@@ -222,16 +277,45 @@ func (s Site) dumpWith(ctx context.Context, path string, databases []string, opt
 	})
 }
 
+// serverDumpOptions returns the options that only one of the dump programs has.
+func (s Site) serverDumpOptions(ctx context.Context, db server, databases []string) ([]string, error) {
+	if s.MySQL {
+		// To read the GTIDs, mysqldump would lock all tables, and visitors would wait behind the slowest running query.
+		return []string{"--set-gtid-purged=OFF"}, nil
+	}
+	const (
+		versioned = selectTables + " AND table_type = 'SYSTEM VERSIONED'"
+		// mariadb-dump fails if it is asked for the history of a table that is versioned by transaction IDs.
+		byTransaction = "SELECT table_name FROM information_schema.columns WHERE table_schema = ? AND generation_expression = 'ROW START' AND data_type = 'bigint'"
+	)
+	var hasHistory, cannotDump bool
+	for _, database := range databases {
+		tables, err1 := db.column(ctx, versioned, database)
+		refused, err2 := db.column(ctx, byTransaction, database)
+		if err := errors.Join(err1, err2); err != nil {
+			return nil, err
+		}
+		hasHistory = hasHistory || tables != nil
+		cannotDump = cannotDump || refused != nil
+	}
+	if !hasHistory {
+		return nil, nil
+	}
+	const option = "--dump-history"                                                  // since MariaDB 10.11
+	help, _ := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, "--help").Output() // the dump reports a missing program
+	if cannotDump || !bytes.Contains(help, []byte(option)) {
+		s.Notify("The history of the system-versioned tables in " + strings.Join(databases, ", ") +
+			" is not saved; that needs MariaDB 10.11, and tables that are all versioned by time.")
+		return nil, nil
+	}
+	return []string{option}, nil
+}
+
 // staleView has the server's error numbers for a view whose table, column, function or definer no longer exists.
 var staleView = []uint16{1356, 1449}
 
 // skipStaleViews returns the dump options that leave out broken views, at which the dump would fail. Views store no data.
-func (s Site) skipStaleViews(ctx context.Context, databases []string) (options []string, _ error) {
-	db, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer db.Close()
+func (s Site) skipStaleViews(ctx context.Context, db server, databases []string) (options []string, _ error) {
 	for _, database := range databases {
 		views, err := db.column(ctx, selectTables+" AND table_type = 'VIEW'", database)
 		if err != nil {
@@ -249,7 +333,7 @@ func (s Site) skipStaleViews(ctx context.Context, databases []string) (options [
 	return options, nil
 }
 
-// load replaces an account's database with a dump, and returns how many tables it converted to InnoDB. If the dump is loaded
+// load replaces an account's database with an imported dump, and returns how many tables it converted to InnoDB. If the dump is loaded
 // under another name, qualifier is the database's original name, which is stripped from table names; otherwise it is "".
 func (s Site) load(ctx context.Context, db server, a Account, path, qualifier string) (converted int, err error) {
 	file, err := nofollow.Open(path)

@@ -16,8 +16,8 @@ import (
 	"systole/crm/view/sitebackup"
 )
 
-// This file makes the scheduled backups, which are called generations. It deletes an old one only after a new one is on the
-// disk, and only if the file has exactly the name pattern of a generation.
+// This file makes the scheduled backups, which are called generations. It deletes an old one after a new one is on the disk,
+// or earlier if the new one needs its room, but never the latest. It only deletes files with exactly the name pattern of a generation.
 
 // generation is the time layout of a scheduled backup's file name, in UTC.
 const generation = "site-20060102-150405.tar.gz"
@@ -60,7 +60,17 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 		return "", err
 	}
 	archive = filepath.Join(dir, now.UTC().Format(generation))
-	err = s.Backup(ctx, archive)
+	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
+	reserve := scheduledReserve(dir)
+	err = s.backUpLeaving(ctx, archive, reserve)
+	for errors.Is(err, errNoRoom) && deletingMakesRoom(dir, older, reserve) {
+		s.Notify("Deleting " + older[0] + ", because the disk has no room for more backups.")
+		if err := os.Remove(older[0]); err != nil {
+			return "", err
+		}
+		older = older[1:]
+		err = s.backUpLeaving(ctx, archive, reserve)
+	}
 	if incomplete, is := errors.AsType[Incomplete](err); is {
 		incomplete.archive = filepath.Join(dir, incompleteArchive)
 		return "", errors.Join(incomplete, os.Rename(archive, incomplete.archive))
@@ -68,12 +78,40 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 	if err != nil {
 		return "", err
 	}
-	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
 	for schedule.Keep > 0 && len(older) >= schedule.Keep { // the new archive counts toward Keep
 		err = errors.Join(err, os.Remove(older[0]))
 		older = older[1:]
 	}
 	return archive, err
+}
+
+// scheduledReserve is the space that scheduled backups leave free: a tenth of the file system, up to 4 GiB. Nobody watches them, and
+// their directory is usually on the disk that also has the machine's logs and the cluster's state.
+func scheduledReserve(dir string) uint64 {
+	_, size := diskSpace(dir)
+	return max(reserve, min(size/10, 4<<30))
+}
+
+// deletingMakesRoom reports whether an archive as large as the latest one would fit if all others were deleted. If not, something else
+// has filled the disk, and the old backups would be lost for nothing. archives has the oldest first.
+func deletingMakesRoom(dir string, archives []string, reserve uint64) bool {
+	if len(archives) < 2 {
+		return false
+	}
+	free, _ := diskSpace(dir)
+	latest := len(archives) - 1
+	for _, archive := range archives[:latest] {
+		free += sizeOf(archive)
+	}
+	return free >= reserve+sizeOf(archives[latest])
+}
+
+func sizeOf(path string) uint64 {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return 0
+	}
+	return uint64(info.Size())
 }
 
 // sweep removes what killed backups have left in a directory, and returns its generations, the oldest first.

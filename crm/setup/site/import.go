@@ -3,6 +3,9 @@ package site
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -78,7 +81,58 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 		}
 		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":"+s.WebUser, docroot))
 	}
-	return s.replace(ctx, content{fill: fill, check: s.checkIncomingNetwork})
+	return s.replace(ctx, foreignSite{s, fill})
+}
+
+// foreignSite is the [content] of an import. Its dump is not trusted, so it is adapted, tried, and loaded as the site's own user.
+type foreignSite struct {
+	Site
+	copyTo func(ctx context.Context, incoming string) error
+}
+
+func (f foreignSite) fill(ctx context.Context, incoming string) error { return f.copyTo(ctx, incoming) }
+
+func (f foreignSite) plan(ctx context.Context, db server, own Account) (databases []string, err error) {
+	f.Notify("Trying the dump in a scratch database.")
+	defer func() { err = errors.Join(err, db.dropScratch(context.WithoutCancel(ctx))) }()
+	if err := f.tryDump(ctx, db, own.Database); err != nil {
+		return nil, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
+	}
+	return []string{own.Database}, f.checkIncomingNetwork(ctx, db)
+}
+
+func (f foreignSite) loadSite(ctx context.Context, db server, own Account) error {
+	converted, err := f.load(ctx, db, own, f.path(incomingDir, dumpFile), "")
+	if converted > 0 {
+		f.Notify(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
+	}
+	return err
+}
+
+func (foreignSite) loadRest(context.Context, server, Account) error { return nil }
+
+func (s Site) tryDump(ctx context.Context, db server, database string) error {
+	path := s.path(incomingDir, dumpFile)
+	file, err := nofollow.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := adaptDump(cancellableWriter{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
+		return err
+	}
+	owner := Account{Database: scratch, User: scratch, Password: secret.NewPassword()}
+	if _, err := s.load(ctx, db, owner, path, database); err != nil {
+		return err
+	}
+	tables, err := db.column(ctx, selectTables, scratch)
+	switch {
+	case err != nil:
+		return err
+	case tables == nil:
+		return errors.New("it has no tables; make it again")
+	}
+	return s.checkInstalled(ctx, db, tables)
 }
 
 // plainUser is the database user for an imported site that used to log in as the server's administrator.

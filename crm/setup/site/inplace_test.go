@@ -50,9 +50,6 @@ func TestAnApplicationInstalledInPlace(t *testing.T) {
 	archive, err := w.AddGeneration(ctx, sitebackup.Schedule{Directory: t.TempDir()}, time.Now())
 	w.must(err, w.db.exec(ctx, "DROP USER "+user), w.db.exec(ctx, "DROP DATABASE wiki"))
 	w.install(datastep.Placeholder)
-	only := w.Site
-	only.OnlySite = true
-	w.refuses(only.Restore(ctx, archive), "leave out --only-site")
 	w.must(w.Restore(ctx, archive))
 	w.hasWiki()
 
@@ -67,8 +64,18 @@ func TestAnApplicationInstalledInPlace(t *testing.T) {
 	w.install("the password is it's")
 	w.refuses(w.Backup(ctx, file), "Unknown database")
 	w.install("wiki")
-	w.must(w.Backup(ctx, file), w.db.exec(ctx, "DROP DATABASE wiki"), w.Restore(ctx, file))
+	w.must(w.Backup(ctx, file), w.db.exec(ctx, "DELETE FROM wiki.page"), w.Restore(ctx, file))
 	w.hasWiki()
+
+	w.sql("CREATE DATABASE shop; CREATE TABLE shop.orders SELECT 'tea' goods")
+	w.must(w.Backup(ctx, file))
+	w.sql("DELETE FROM wiki.page; UPDATE shop.orders SET goods = 'jam'")
+	w.refuses(w.Restore(ctx, file), "does not say which of its databases (shop, wiki)")
+	named := w.Site
+	named.Scope.Also = []string{"wiki"}
+	w.must(named.Restore(ctx, file))
+	w.hasWiki()
+	w.wantRows("SELECT * FROM shop.orders", "jam")
 
 	w.must(os.WriteFile(w.path(ownDir, configFile), []byte(config), 0o600), os.Remove(w.path(accountFile)))
 	w.refuses(w.Backup(ctx, file), "it has no tables")

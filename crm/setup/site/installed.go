@@ -13,7 +13,7 @@ import (
 // This file checks that a database holds a complete WordPress site. Otherwise, WordPress would offer its installer to
 // the first visitor. A "gap" is a phrase that says what is missing, such as "it lacks wp_posts".
 
-// checkInstalled refuses a dump unless it has a complete WordPress installation for the files being imported or restored. The
+// checkInstalled refuses a dump unless it has a complete WordPress installation for the files being imported. The
 // dump has been loaded into the scratch database, whose tables are given. "known" below means that the table prefix could be
 // read as a literal from the configuration.
 func (s Site) checkInstalled(ctx context.Context, db server, tables []string) error {
@@ -81,18 +81,46 @@ func (s Site) isWordPress(tree string) bool {
 	return !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
 }
 
-// coreGap checks for WordPress's standard tables and at least one user. This also detects a truncated dump without a
-// footer, because the users table is dumped last.
-func coreGap(ctx context.Context, db server, database string, tables []string, prefix string, settings map[string]string) (string, error) {
-	users := cmp.Or(settings["CUSTOM_USER_TABLE"], prefix+"users")
+// dumpGap returns the gap of an incoming backup whose dump has these tables, or "".
+func (s Site) dumpGap(tables []string) string {
+	tree := s.path(incomingDir, ownDir)
+	settings := s.settingsIn(tree)
+	prefix, known := s.tablePrefix(settings)
+	switch {
+	case tables == nil:
+		return "it has no tables"
+	case !known:
+		return ""
+	case !slices.Contains(tables, prefix+"options"):
+		return "it lacks " + prefix + "options"
+	}
+	return tableGap(tables, prefix, settings)
+}
+
+func usersTable(prefix string, settings map[string]string) string {
+	return cmp.Or(settings["CUSTOM_USER_TABLE"], prefix+"users")
+}
+
+// tableGap checks for WordPress's standard tables.
+func tableGap(tables []string, prefix string, settings map[string]string) string {
 	var core []string
 	for _, name := range contentTables {
 		core = append(core, prefix+name)
 	}
-	core = append(core, cmp.Or(settings["CUSTOM_USER_META_TABLE"], prefix+"usermeta"), users)
+	core = append(core, cmp.Or(settings["CUSTOM_USER_META_TABLE"], prefix+"usermeta"), usersTable(prefix, settings))
 	if missing := slices.DeleteFunc(core, func(table string) bool { return slices.Contains(tables, table) }); len(missing) > 0 {
-		return "it lacks " + strings.Join(missing, ", "), nil
+		return "it lacks " + strings.Join(missing, ", ")
 	}
+	return ""
+}
+
+// coreGap checks for WordPress's standard tables and at least one user. This also detects a truncated dump without a
+// footer, because the users table is dumped last.
+func coreGap(ctx context.Context, db server, database string, tables []string, prefix string, settings map[string]string) (string, error) {
+	if gap := tableGap(tables, prefix, settings); gap != "" {
+		return gap, nil
+	}
+	users := usersTable(prefix, settings)
 	found, err := db.column(ctx, "SELECT 1 FROM "+quoted(database)+"."+quoted(users)+" LIMIT 1")
 	if err == nil && found == nil {
 		return users + " is empty", nil

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -33,11 +31,8 @@ func TestAnEndlessLineIsRefusedEarly(t *testing.T) {
 	if !errors.Is(err, errLineTooLong) || !strings.HasPrefix(err.Error(), "line 2: ") || zeros.read > 2*longestStatement {
 		t.Errorf("after %d bytes: %v", zeros.read, err)
 	}
-	dir := t.TempDir()
-	others := filepath.Join(dir, othersFile)
-	os.WriteFile(others, append(make([]byte, 2*longestStatement), "\n-- Dump completed\n"...), 0o600)
-	if err := checkOthers(t.Context(), dir); !errors.Is(err, errLineTooLong) {
-		t.Errorf("%s: %v", othersFile, err)
+	if _, err := indexDump(&endless{}); !errors.Is(err, errLineTooLong) {
+		t.Errorf("the dump of a backup: %v", err)
 	}
 }
 

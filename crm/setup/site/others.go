@@ -2,7 +2,6 @@ package site
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,17 +9,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	driver "github.com/go-sql-driver/mysql"
-
-	"systole/crm/exit"
 )
 
-// This file saves and restores the rest of the database server: the databases besides the site's, and the accounts. Only a
-// restore loads them, never an import. They are loaded as root and unchanged, because their views and triggers may belong to any
-// account, and use any database.
+// This file saves the rest of the database server: the databases besides the site's, and the accounts. It also restores the accounts.
 
 // serverAccounts belong to the installation, and are in no backup.
 var serverAccounts = slices.Concat(reservedUsers, []string{"", "PUBLIC", "debian-sys-maint", "systole_agent"})
@@ -33,11 +30,10 @@ func (db server) otherDatabases(ctx context.Context, own string) ([]string, erro
 	}), err
 }
 
-// saveOthers writes the dumps of the other databases and of the accounts into dir.
-func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string) error {
-	others, err1 := db.otherDatabases(ctx, own.Database)
-	statements, err2 := s.accountStatements(ctx, db, own)
-	if err := errors.Join(err1, err2); err != nil {
+// saveOthers writes the dumps of some other databases, and of the accounts, into dir.
+func (s Site) saveOthers(ctx context.Context, db server, own Account, others []string, dir string) error {
+	statements, err := s.accountStatements(ctx, db, own)
+	if err != nil {
 		return err
 	}
 	if len(others) > 0 {
@@ -64,12 +60,11 @@ func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]
 	var creations, changes []string
 	for _, a := range accounts {
 		isLocal := slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, a.host)
-		name := quoted(a.user) + "@" + quoted(a.host)
+		name := a.String()
 		switch {
 		case slices.Contains(serverAccounts, a.user), a.user == own.User && !isLocal:
 			continue
 		case a.isRole:
-			name = quoted(a.user)
 			creations = append(creations, "CREATE ROLE IF NOT EXISTS "+name)
 		case a.user != own.User || a.host != "localhost":
 			shown, err := db.column(ctx, "SHOW CREATE USER "+name)
@@ -126,6 +121,14 @@ type login struct {
 	isRole     bool // in MySQL, a role is an account like any other
 }
 
+// String returns the account's name in SQL.
+func (l login) String() string {
+	if l.isRole {
+		return quoted(l.user)
+	}
+	return quoted(l.user) + "@" + quoted(l.host)
+}
+
 func (s Site) logins(ctx context.Context, db server) (all []login, _ error) {
 	isRole := "BINARY is_role = 'Y'"
 	if s.MySQL {
@@ -146,66 +149,10 @@ func (s Site) logins(ctx context.Context, db server) (all []login, _ error) {
 	return all, rows.Err()
 }
 
-// checkOthers refuses a dump of the other databases that is truncated, or has an overlong line.
-func checkOthers(ctx context.Context, dir string) error {
-	path := filepath.Join(dir, othersFile)
-	if !exists(path) {
-		return nil
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	err = newLineReader(bufio.NewReader(cancellableReader{ctx, file})).each(func(p piece) error {
-		if p.first && !p.last && !patterns().rows.Match(p.text) {
-			return errLineTooLong
-		}
-		return nil
-	})
-	if err != nil {
-		return exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w%s", othersFile, err, orOnlySite(dir))
-	}
-	const tailBytes = 200
-	if _, err := file.Seek(-tailBytes, io.SeekEnd); err != nil {
-		_, _ = file.Seek(0, io.SeekStart) // a shorter file is read whole
-	}
-	end, err := io.ReadAll(file)
-	if err == nil && !bytes.Contains(end, []byte("\n-- Dump completed")) {
-		return exit.Errorf(exit.DataErr, "%s in the backup is incomplete; use another backup%s", othersFile, orOnlySite(dir))
-	}
-	return err
-}
-
-// orOnlySite returns the advice to use --only-site, if the backup in dir can be restored that way.
-func orOnlySite(dir string) string {
-	if isInPlaceBackup(dir) || !exists(filepath.Join(dir, grantsFile)) {
-		return ""
-	}
-	return ", or add --only-site"
-}
-
-// loadOthers loads a backup's other databases, and then its accounts, because a grant on a table needs that table.
-func (s Site) loadOthers(ctx context.Context, db server, own Account) error {
-	var databasesErr error
-	if own.isKnown() { // otherwise, loadOwn has loaded them
-		databasesErr = s.loadOtherDatabases(ctx, db)
-	}
-	accountsErr := s.loadIncoming(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) })
-	if err := errors.Join(databasesErr, accountsErr); err != nil {
-		const remedy = "unpack that file from the backup, correct it, and load it as root"
-		return fmt.Errorf("the site is restored, but %w; %s", err, remedy)
-	}
-	return nil
-}
-
-func (s Site) loadOtherDatabases(ctx context.Context, db server) error {
-	return s.loadIncoming(othersFile, func(dump io.Reader) error { return s.execute(ctx, db, s.Root, dump) })
-}
-
-// loadIncoming executes a file, if the backup has it.
-func (s Site) loadIncoming(name string, execute func(io.Reader) error) error {
-	file, err := os.Open(s.path(incomingDir, name))
+// loadAccounts creates the backup's accounts that the server lacks, and gives the site's user its rights. Other existing accounts
+// are only changed with [Scope.All], because another site may have been given a new password since.
+func (s Site) loadAccounts(ctx context.Context, db server, own Account) error {
+	file, err := os.Open(s.path(incomingDir, grantsFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -213,20 +160,51 @@ func (s Site) loadIncoming(name string, execute func(io.Reader) error) error {
 		return err
 	}
 	defer file.Close()
-	if err := execute(file); err != nil {
-		return fmt.Errorf("%s is not loaded: %w", name, err)
+	existing, err := s.logins(ctx, db)
+	if err != nil {
+		return err
+	}
+	siteUser := cmp.Or(own.User, s.settingsIn(s.path(ownDir))["DB_USER"])
+	var untouched []string
+	for _, l := range existing {
+		if !s.Scope.All && l.user != siteUser {
+			untouched = append(untouched, l.String())
+		}
+	}
+	if err := db.grant(ctx, file, untouched); err != nil {
+		return fmt.Errorf("%s is not loaded: %w", grantsFile, err)
+	}
+	if own.isKnown() { // the backup may have the grant of an earlier release
+		return s.grantDatabase(ctx, db, own)
 	}
 	return nil
+}
+
+// accountPattern finds the account that a statement of grantsFile changes. It skips the quoted names before the keyword.
+var accountPattern = sync.OnceValue(func() *regexp.Regexp {
+	const name = "(?:`[^`]*`)+"
+	return regexp.MustCompile("^(?:[^`]|" + name + ")*?(?:ALTER USER | TO | FOR | FROM )(" + name + "(?:@" + name + ")?)")
+})
+
+// changedAccount returns the account that a statement changes, as [login.String] formats it, or "".
+func changedAccount(statement string) string {
+	if found := accountPattern().FindStringSubmatch(statement); found != nil {
+		return found[1]
+	}
+	return ""
 }
 
 // staleRights has the error numbers for a grant on a missing column, table or routine, or to a site's renamed user.
 var staleRights = []uint16{1054, 1146, 1305, 1133, 1410}
 
-// grant runs every statement, and returns the first error, without the server's message, which may have a password hash.
-func (db server) grant(ctx context.Context, statements io.Reader) (first error) {
+// grant runs the statements that do not change an untouched account. It returns the first error, without the server's message, which may have a password hash.
+func (db server) grant(ctx context.Context, statements io.Reader, untouched []string) (first error) {
 	lines := bufio.NewScanner(statements)
 	lines.Split(scanStatement)
 	for number := 1; lines.Scan(); number += strings.Count(lines.Text(), "\n") {
+		if slices.Contains(untouched, changedAccount(lines.Text())) {
+			continue
+		}
 		err := db.exec(ctx, strings.TrimRight(lines.Text(), ";\r\n"))
 		refusal, refused := errors.AsType[*driver.MySQLError](err)
 		switch {

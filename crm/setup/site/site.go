@@ -7,15 +7,19 @@ package site
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/website"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/exit"
 	"systole/crm/setup/template/lamp"
@@ -29,20 +33,23 @@ const (
 
 // These are the names in the site's directory, and in a backup.
 const (
-	databaseDir     = "mysql"
-	ownDir          = "www" // an own site's application
-	contentDir      = "wp-content"
-	accountFile     = "account.json"
-	dumpFile        = "database.sql"
-	othersFile      = "other-databases.sql"
-	grantsFile      = "database-accounts.sql"
-	inPlaceFile     = "installed-in-place.txt"
-	tlsDir          = "tls"
-	certbotDir      = "letsencrypt"
-	certificatesDir = "certificates"
-	opcacheDir      = "opcache"
-	incomingDir     = "incoming" // new content, until it has been tested
-	previousPrefix  = "previous-"
+	databaseDir      = "mysql"
+	ownDir           = "www" // an own site's application
+	contentDir       = "wp-content"
+	accountFile      = "account.json"
+	dumpFile         = "database.sql"
+	othersFile       = "other-databases.sql"
+	grantsFile       = "database-accounts.sql"
+	inPlaceFile      = "installed-in-place.txt"
+	tlsDir           = "tls"
+	certbotDir       = "letsencrypt"
+	certificatesDir  = "certificates"
+	challengesDir    = "acme"                    // only in a farm
+	configurationDir = "systole-configuration"   // the servers' files from /etc
+	unfinishedFile   = "systole-unfinished.json" // the databases that a restore has not finished loading
+	opcacheDir       = "opcache"
+	incomingDir      = "incoming" // new content, until it has been tested
+	previousPrefix   = "previous-"
 )
 
 // Site is the site on this machine. Fill it in, and hold [Site.Lock] while calling the method of a command, such as [Site.Import] or
@@ -53,8 +60,10 @@ type Site struct {
 	Dir, Socket string
 	// Force accepts content that may not fit the web server's configuration.
 	Force bool
-	// OnlySite makes a restore leave the other databases, and the administrator's own directories, as they are.
-	OnlySite bool
+	// Scope says what a restore takes back besides the site itself.
+	Scope Scope
+	// Configuration has the patterns of the servers' configuration files, which a backup includes.
+	Configuration []string
 	// DryRun ends an import or a restore after its content has been tested, before anything is replaced.
 	DryRun bool
 	// Root is the database server's administrator.
@@ -65,6 +74,8 @@ type Site struct {
 	Cluster     Cluster
 	// Visit requests the front page; see Visit in agents/website. If it is nil, changes are not verified.
 	Visit func(ctx context.Context, url, docroot string) (answered bool, err error)
+	// Fetch requests a file; see Fetch in agents/website. If it is nil, nothing proves from where the site is served.
+	Fetch func(ctx context.Context, url, address string) (website.Answer, error)
 	// Notify shows the owner a line of progress or advice.
 	Notify func(string)
 }
@@ -79,8 +90,8 @@ type Cluster interface {
 
 func (s Site) path(names ...string) string { return filepath.Join(s.Dir, filepath.Join(names...)) }
 
-// Lock makes sure that this machine has the site, and that no other command works on it.
-func (s Site) Lock() (unlock func() error, err error) {
+// Lock makes sure that this machine has the site, and waits until no other command works on it, such as the daily backup.
+func (s Site) Lock(ctx context.Context) (unlock func() error, err error) {
 	if !exists(s.path(databaseDir)) || !exists(s.Socket) { // a machine may mount the files without running the database
 		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site's database; run the command on the active machine (crm resource locate site)")
 	}
@@ -88,9 +99,17 @@ func (s Site) Lock() (unlock func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	lock := func() bool {
+		err = unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		return err != unix.EWOULDBLOCK
+	}
+	if !lock() {
+		s.Notify("Waiting for the daily backup, or for another crm site command.")
+		wake.Until(ctx, 500*time.Millisecond, lock)
+	}
+	if err != nil {
 		dir.Close()
-		return nil, exit.Errorf(exit.Unavailable, "another crm site command is running; wait until it has finished")
+		return nil, exit.Errorf(exit.Unavailable, "the site cannot be locked: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	return dir.Close, nil
 }

@@ -49,7 +49,7 @@ func newWorldWith(t *testing.T, program string) *world {
 		Setup: lamp.Setup{OwnApp: true, WebUser: "www-data", Database: program, Address: "192.0.2.1", Names: []string{"blog.example"}},
 		Dir:   t.TempDir(), Socket: filepath.Join(t.TempDir(), "s"), Root: Account{User: "root"}, Cluster: w, Notify: func(text string) { t.Log(text) },
 	}
-	options := []string{"--no-defaults", "--user=root", "--datadir=" + w.path(databaseDir), "--innodb-log-file-size=8M"}
+	options := []string{"--no-defaults", "--user=root", "--datadir=" + w.path(databaseDir), "--loose-innodb-log-file-size=8M"}
 	install := exec.Command("mariadb-install-db", append(options, "--skip-test-db")...)
 	if w.MySQL = filepath.Base(program) == "mysqld"; w.MySQL {
 		options = append(options, "--mysqlx=OFF", "--skip-log-bin")
@@ -107,6 +107,13 @@ func (w *world) query(query string) string {
 	values, err := w.db.column(w.Context(), query)
 	w.must(err)
 	return strings.Join(values, " ")
+}
+
+func (w *world) wantRows(query, want string) {
+	w.Helper()
+	if got := w.query(query); got != want {
+		w.Errorf("%s: got %q, want %q", query, got, want)
+	}
 }
 
 func (w *world) serves(want string) {
@@ -200,10 +207,10 @@ func TestReplace(t *testing.T) {
 
 	account := `{"database": "my-blog", "user": "me"}`
 	for want, files := range map[string][]string{
-		"has no siteurl": {"www/index.php", "www/wp-load.php", "www/wp-config.php=" + config},
+		"lacks x_options": {"www/index.php", "www/wp-load.php", "www/wp-config.php=" + config},
 		"webroot=web":    {"www/web/index.php"},
 	} {
-		backup := treeOf(t, append(files, accountFile+"="+account, dumpFile+"="+tables)...)
+		backup := treeOf(t, append(files, accountFile+"="+account, dumpFile+"=--\n-- Dumping data\nCREATE TABLE `other` (\n-- Dump completed\n")...)
 		if err := w.Restore(t.Context(), backup); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("a restore of %s: got %v, want %q", files, err, want)
 		}

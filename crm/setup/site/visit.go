@@ -42,11 +42,14 @@ func (s Site) visit(ctx context.Context) (answered bool, err error) {
 func (s Site) verifyReplaced(ctx context.Context, previous string) error {
 	answered, err := s.visit(ctx)
 	mayAwaitCertificate := !answered && !s.HasCertificate()
+	if err == nil || mayAwaitCertificate {
+		err = s.ProveStorage(ctx)
+	}
 	switch {
-	case err == nil, mayAwaitCertificate:
+	case err == nil:
 		return nil
 	case isBackup(previous):
-		return exit.Errorf(exit.Unsatisfied, "the site is in place, but visitors do not get it: %w\nfix that, or go back with crm site restore %s", err, previous)
+		return exit.Errorf(exit.Unsatisfied, "the site is in place, but visitors do not get it: %w\nfix that, or go back with %s", err, goBackCommand(previous))
 	}
 	return exit.Errorf(exit.Unsatisfied, "the site is in place, but visitors do not get it: %w", err)
 }

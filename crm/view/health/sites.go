@@ -114,6 +114,9 @@ func (c *finder) findFailedBackup() {
 	p := problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
 		Handling: problem.NeedsPerson, Command: catalog.BackupCommand}
 	last := "The last good backup is from " + s.Saved.String()
+	if !s.HasSaved() {
+		last = "No backup has been made yet"
+	}
 	switch {
 	case s.HasFailed():
 		p.Summary = "The site's backup has failed"

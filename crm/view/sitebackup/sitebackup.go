@@ -20,16 +20,33 @@ const (
 	overdueAfter = 28 * time.Hour
 )
 
-// Schedule is the configuration and state of the daily backup. It is zero if no backups are scheduled.
+// Schedule is the configuration and state of the daily backup. It is zero if the site has never had one.
 type Schedule struct {
+	// Off is true if the owner has ended the backups. The template then does not schedule them again.
+	Off       bool
 	Directory string
 	// Remote is true if Directory was on a network file system when it was set up. No backup is made while that is unmounted.
 	Remote bool
 	Keep   int // how many archives to keep; 0 for no limit
 	// At has only a time of day, which is meant in the active machine's time zone.
 	At time.Time
+	// Since is when the schedule began to wait for its first backup.
+	Since time.Time
 	// Saved is the last success, and Failed the last failure since then.
 	Saved, Failed Attempt
+}
+
+// The schedule that a site gets from its template.
+const (
+	DefaultDirectory = "/var/backups/site"
+	DefaultKeep      = 7
+	DefaultTime      = "03:30"
+)
+
+// Default returns the template's schedule, whose first backup is due at once.
+func Default(now time.Time) Schedule {
+	at, _ := time.Parse(Clock, DefaultTime) // it is valid
+	return Schedule{Directory: DefaultDirectory, Keep: DefaultKeep, At: at, Since: now}
 }
 
 // Attempt is one backup. Its Detail is the name of the archive, or the error.
@@ -40,6 +57,12 @@ type Attempt struct {
 
 // Exists reports whether backups are scheduled.
 func (s Schedule) Exists() bool { return s.Directory != "" }
+
+// IsChosen reports whether the site has a schedule, or its owner has decided against one.
+func (s Schedule) IsChosen() bool { return s.Exists() || s.Off }
+
+// HasSaved reports whether a backup has ever succeeded.
+func (s Schedule) HasSaved() bool { return !s.Saved.Time.IsZero() }
 
 // HasFailed reports whether the last attempt has failed.
 func (s Schedule) HasFailed() bool { return !s.Failed.Time.IsZero() }
@@ -57,8 +80,13 @@ func (s Schedule) Due(now time.Time) bool {
 }
 
 // Overdue reports whether the last backup is older than overdueAfter, or is dated as far in the future by a wrong clock.
+// Before the first backup, the age of the schedule counts.
 func (s Schedule) Overdue(now time.Time) bool {
-	return s.Exists() && now.Sub(s.Saved.Time).Abs() > overdueAfter
+	last := s.Since
+	if s.HasSaved() {
+		last = s.Saved.Time
+	}
+	return s.Exists() && now.Sub(last).Abs() > overdueAfter
 }
 
 func isSet(e *cib.Element) bool { return e.ID() == catalog.BackupSchedule }
@@ -82,11 +110,12 @@ func Read(root *cib.Element) Schedule {
 		return Attempt{Time: at, Node: get(name + "-node"), Detail: get(name + "-detail")}
 	}
 	if get("directory") == "" {
-		return Schedule{}
+		return Schedule{Off: cib.True(get("off"))}
 	}
 	s := Schedule{Directory: get("directory"), Remote: cib.True(get("remote")), Saved: attempt("saved"), Failed: attempt("failed")}
 	s.Keep, _ = strconv.Atoi(get("keep"))
 	s.At, _ = time.Parse(Clock, get("at"))
+	s.Since, _ = time.Parse(time.RFC3339, get("since"))
 	return s
 }
 
@@ -95,7 +124,7 @@ func (s Schedule) Into(root *cib.Element) *cib.Element {
 	configuration := root.Child("configuration")
 	options := configuration.Child("crm_config")
 	sets := slices.DeleteFunc(slices.Clone(options.Children()), isSet)
-	if s.Exists() {
+	if s.IsChosen() {
 		sets = append(sets, s.set())
 	}
 	return replace(root, configuration, replace(configuration, options, options.WithChildren(sets...)))
@@ -117,10 +146,17 @@ func (s Schedule) set() *cib.Element {
 			add(name+"-detail", a.Detail)
 		}
 	}
+	if s.Off {
+		add("off", "true")
+		return set
+	}
 	add("directory", s.Directory)
 	add("remote", strconv.FormatBool(s.Remote))
 	add("keep", strconv.Itoa(s.Keep))
 	add("at", s.At.Format(Clock))
+	if !s.Since.IsZero() {
+		add("since", s.Since.UTC().Format(time.RFC3339))
+	}
 	attempt("saved", s.Saved)
 	attempt("failed", s.Failed)
 	return set

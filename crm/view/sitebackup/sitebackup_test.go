@@ -27,12 +27,27 @@ func TestDue(t *testing.T) {
 	}
 }
 
+func TestTheDefaultIsDueAtOnceButNotOverdue(t *testing.T) {
+	s := Default(hour(12))
+	if !s.Due(hour(12)) || s.Overdue(hour(12)) || !s.Overdue(hour(48)) {
+		t.Errorf("due %v, overdue %v, and after a day and a half %v", s.Due(hour(12)), s.Overdue(hour(12)), s.Overdue(hour(48)))
+	}
+}
+
+func TestOffIsRemembered(t *testing.T) {
+	empty := cib.New("cib").Append(cib.New("configuration").Append(cib.New("crm_config")))
+	off := Read(Schedule{Off: true}.Into(Default(hour(0)).Into(empty)))
+	if !off.IsChosen() || off.Exists() || off.Due(hour(48)) || Read(empty).IsChosen() {
+		t.Errorf("got %+v", off)
+	}
+}
+
 func FuzzRoundTrip(f *testing.F) {
 	f.Add("a <b>", 7)
 	empty := cib.New("cib").Append(cib.New("configuration").Append(cib.New("crm_config")))
 	at, _ := time.Parse(Clock, "03:30")
 	f.Fuzz(func(t *testing.T, text string, keep int) {
-		s := Schedule{Directory: "/" + text, Remote: true, Keep: keep, At: at, Saved: Attempt{hour(1), "a", text}, Failed: Attempt{hour(2), "b", text}}
+		s := Schedule{Directory: "/" + text, Remote: true, Keep: keep, At: at, Since: hour(0), Saved: Attempt{hour(1), "a", text}, Failed: Attempt{hour(2), "b", text}}
 		root := s.Into(s.Into(empty))
 		if got := Read(root); got != s || !cib.Equal(Schedule{}.Into(root), empty) {
 			t.Errorf("got %+v, want %+v", got, s)

@@ -21,6 +21,7 @@ func TestMain(m *testing.M) {
 		_, _ = releases.Released(firstRelease) // it must be built outside the lab; the test that needs it reports a failure
 		_, _ = releases.Released(secondRelease)
 		_, _ = releases.Released(releases.Release120)
+		_, _ = releases.Released(releases.Release140)
 	}
 	lab.MainWithNftables(m)
 }
@@ -111,6 +112,9 @@ func (m *machines) install(n *lab.Node, more string) error {
 			cp %[3]s .
 			mkdir -p /etc/systemd/system/systoled.service.d
 			printf '[Service]\nStandardError=append:/lab/%[1]s/systoled.log\n' > /etc/systemd/system/systoled.service.d/log.conf
+			# A backup that begins by chance would spoil a measurement, so a test that wants one starts it.
+			mkdir -p /etc/systemd/system/systole-site-backup.timer.d
+			printf '[Timer]\nOnCalendar=\nOnCalendar=yearly\n' > /etc/systemd/system/systole-site-backup.timer.d/lab.conf
 			dpkg -i ./systole_*.deb
 			echo 'detect-within = %[4]v' >> /etc/systole/systole.conf
 			%[5]s

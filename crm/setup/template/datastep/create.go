@@ -113,6 +113,7 @@ func (c CreateSite) finish(ctx context.Context, h Host) error {
 	}
 	ops = append(ops,
 		c.Layout.Run,
+		func(context.Context, Host) error { return c.Layout.addProbe() },
 		renameOp(c.newDatabase(), c.Layout.path(databaseDir)),
 		syncOp(c.Layout.Dir),
 		c.Storage.mark(HasData))

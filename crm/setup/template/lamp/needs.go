@@ -91,10 +91,15 @@ func (v *Values) WebFiles() []string { return stacks[v.Web].webFiles }
 
 func (v *Values) PHPFiles() []string { return slices.Concat(stacks[v.Web].phpFiles, v.PHPSettings) }
 
+// serverFiles are the patterns of the servers' configuration, and of the certificates that an owner may have got by hand.
+func (v *Values) serverFiles() []string {
+	certificates := []string{"/etc/letsencrypt/live", "/etc/letsencrypt/archive"}
+	return slices.Concat(v.WebFiles(), v.PHPFiles(), []string{databaseFile.path}, certificates)
+}
+
 // SameFiles are the patterns of all that must be alike on both machines.
 func (v *Values) SameFiles() []string {
-	certificates := []string{"/etc/letsencrypt/live", "/etc/letsencrypt/archive"}
-	all := slices.Concat(v.WebFiles(), v.PHPFiles(), []string{databaseFile.path}, certificates)
+	all := v.serverFiles()
 	if v.Storage.IsMirrored() {
 		all = append(all, v.MirrorFile())
 	}

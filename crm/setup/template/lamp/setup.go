@@ -28,6 +28,8 @@ type Setup struct {
 	Webroot  string
 	Database string // the server's program
 	MySQL    bool
+	// ServerFiles are the patterns of the configuration of the web server, PHP and the database.
+	ServerFiles []string
 
 	content     string
 	virtualHost template.File // as the template wrote it
@@ -63,7 +65,8 @@ func setupOf(v *Values, r template.Rendering) Setup {
 		Outdated: v.Edition == firstEdition, OwnApp: v.HasOwnFiles(), IsFarm: v.IsFarm(),
 		Address: form.AsHost(v.Address), Names: append([]string{v.Host}, v.Aliases...),
 		Nginx: v.Web == Nginx, WebUser: v.WebUser, Webroot: v.Webroot, Database: v.Database, MySQL: v.IsMySQL(),
-		content: v.Content(), virtualHost: template.File{Path: file, Text: r.Text(file)},
+		ServerFiles: v.serverFiles(),
+		content:     v.Content(), virtualHost: template.File{Path: file, Text: r.Text(file)},
 	}
 }
 

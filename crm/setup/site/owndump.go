@@ -1,0 +1,173 @@
+package site
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file finds the sections of a dump that a backup has made. A restore never changes their text. It only chooses among them: it may
+// want some of the databases, and it creates the views last, because a view can use the tables of any database.
+
+// span is a range of bytes in a dump.
+type span struct{ offset, length int64 }
+
+type sectionKind int
+
+const (
+	// headerSection sets the character set, the time zone and the SQL mode, which every other section needs.
+	headerSection sectionKind = iota
+	// dataSection has a database's tables, rows, triggers and routines, and a placeholder for each of its views.
+	dataSection
+	// viewSection replaces the placeholder of one view.
+	viewSection
+	// gtidSection has MySQL's position in replication, which release 1.4.0 saved. A server that has run before refuses it.
+	gtidSection
+)
+
+type section struct {
+	span
+	kind sectionKind
+	// database is "" in the dump of a single database, which does not name it.
+	database string
+}
+
+// dumpIndex describes a dump of mysqldump or mariadb-dump.
+type dumpIndex struct {
+	sections   []section
+	tables     []string // and views
+	collations []string // only those that some servers lack
+}
+
+// databases returns the names of the dumped databases.
+func (d dumpIndex) databases() (names []string) {
+	for _, s := range d.sections {
+		if s.database != "" && !slices.Contains(names, s.database) {
+			names = append(names, s.database)
+		}
+	}
+	return names
+}
+
+// spans returns the sections of one kind that belong to a database.
+func (d dumpIndex) spans(kind sectionKind, database string) (all []span) {
+	for _, s := range d.sections {
+		if s.kind == kind && s.database == database {
+			all = append(all, s.span)
+		}
+	}
+	return all
+}
+
+// statements returns the dump's header, followed by some spans.
+func (d dumpIndex) statements(dump io.ReaderAt, spans ...span) io.Reader {
+	var parts []io.Reader
+	for _, s := range append(d.spans(headerSection, ""), spans...) {
+		parts = append(parts, io.NewSectionReader(dump, s.offset, s.length))
+	}
+	return io.MultiReader(parts...)
+}
+
+var errDumpIncomplete = errors.New("it is incomplete")
+
+// indexDump reads a whole dump, and refuses one that is cut short.
+func indexDump(dump io.Reader) (dumpIndex, error) {
+	x := indexer{
+		dataBegins: regexp.MustCompile(`^-- (Table structure|Temporary \w+ structure|Sequence structure|Dumping )`),
+		creation:   regexp.MustCompile("^(?:/\\*!50001 )?CREATE (?:TABLE|VIEW) (`.*`)"),
+	}
+	x.begin(headerSection)
+	err := newLineReader(bufio.NewReader(dump)).each(x.read)
+	if err == nil && !x.completed {
+		err = errDumpIncomplete
+	}
+	return x.dumpIndex, err
+}
+
+// indexer is the state of [indexDump] between two lines.
+type indexer struct {
+	dumpIndex
+	dataBegins, creation *regexp.Regexp
+
+	offset    int64
+	database  string // the one that the current section belongs to
+	heading   string // the lines so far of a comment that names a database; a name may contain newlines
+	inRoutine bool   // the lines are the owner's text, and may look like the dump's own comments
+	completed bool   // the last line that is not empty is the dump's closing comment
+}
+
+func (x *indexer) current() *section { return &x.sections[len(x.sections)-1] }
+
+func (x *indexer) begin(kind sectionKind) {
+	x.sections = append(x.sections, section{span{offset: x.offset}, kind, x.database})
+}
+
+func (x *indexer) read(p piece) error {
+	switch {
+	case !p.first, patterns().insert.Match(p.text), bytes.HasPrefix(p.text, []byte("(")): // rows
+		x.completed = false
+	case !p.last:
+		return errLineTooLong
+	default:
+		x.readLine(string(p.text))
+	}
+	x.offset += int64(len(p.text))
+	x.current().length += int64(len(p.text))
+	return nil
+}
+
+const databaseHeading = "-- Current Database: "
+
+func (x *indexer) readLine(line string) {
+	if strings.TrimSpace(line) != "" {
+		x.completed = strings.HasPrefix(line, "-- Dump completed")
+	}
+	switch {
+	case strings.HasPrefix(line, "DELIMITER "):
+		x.inRoutine = strings.TrimSpace(line) != "DELIMITER ;"
+	case x.inRoutine:
+	case x.heading != "":
+		x.readHeading(strings.TrimPrefix(line, "-- "))
+	case strings.HasPrefix(line, databaseHeading):
+		x.begin(dataSection)
+		x.readHeading(strings.TrimPrefix(line, databaseHeading))
+	case strings.HasPrefix(line, "-- Final view structure "):
+		x.begin(viewSection)
+	case strings.HasPrefix(line, "-- GTID state at the "):
+		x.begin(gtidSection)
+	case x.current().kind != dataSection && x.dataBegins.MatchString(line):
+		x.begin(dataSection)
+	default:
+		x.readDefinition(line)
+	}
+}
+
+// readHeading reads a line of a database's quoted name. The name is complete when its backticks are balanced.
+func (x *indexer) readHeading(line string) {
+	x.heading += line
+	if strings.Count(x.heading, "`")%2 == 0 {
+		x.database, x.heading = unquoted(strings.TrimSpace(x.heading)), ""
+		x.current().database = x.database
+	}
+}
+
+func (x *indexer) readDefinition(line string) {
+	if created := x.creation.FindStringSubmatch(line); created != nil {
+		x.tables = append(x.tables, unquoted(created[1]))
+	}
+	definition, _, _ := strings.Cut(line, "'") // a comment or a default value may say anything
+	for _, name := range patterns().collation.FindAllString(definition, -1) {
+		if !slices.Contains(x.collations, name) {
+			x.collations = append(x.collations, name)
+		}
+	}
+}
+
+// unquoted reverses [quoted].
+func unquoted(name string) string {
+	return strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(name, "`"), "`"), "``", "`")
+}

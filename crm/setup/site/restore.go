@@ -1,0 +1,363 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"systole/agents/nofollow"
+	"systole/crm/exit"
+)
+
+// This file restores a backup. Its dumps are loaded as root and unchanged, because their views and triggers may belong to any account,
+// and use any database. The databases and directories besides the site's own are called "others"; they may belong to other sites.
+
+// Scope says what a restore takes back besides the site's own files and database. With the zero value, it restores only the others that
+// are missing or empty, so it replaces no other site's data.
+type Scope struct {
+	// All replaces all others, and the settings of the database accounts.
+	All bool
+	// Also names the databases and directories to replace.
+	Also []string
+	// OnlySite leaves out the missing ones too, and the accounts.
+	OnlySite bool
+}
+
+// includes reports whether another database or directory is restored.
+func (scope Scope) includes(name string, hasData bool) bool {
+	if scope.All || slices.Contains(scope.Also, name) {
+		return true
+	}
+	return !hasData && !scope.OnlySite
+}
+
+// Restore replaces the site with a backup: an archive, an unpacked archive, or a previous-* directory of replaced content.
+func (s Site) Restore(ctx context.Context, backup string) error {
+	backup, err := realPath(backup)
+	if err != nil {
+		return exit.With(exit.NoInput, err)
+	}
+	return s.replace(ctx, &restoration{Site: s, backup: backup})
+}
+
+// restoration is the [content] of a backup.
+type restoration struct {
+	Site
+	backup string
+	// dumped has the backup's databases that are restored.
+	dumped []dumpedDatabase
+	// kept names the others that the backup has, but that stay as they are.
+	kept []string
+}
+
+// dumpedDatabase is one database in the incoming directory.
+type dumpedDatabase struct {
+	name   string
+	isSite bool   // the site cannot start without it
+	file   string // dumpFile or othersFile
+	index  dumpIndex
+}
+
+// spans returns the database's sections of one kind.
+func (d dumpedDatabase) spans(kind sectionKind) []span {
+	if d.file == dumpFile {
+		return d.index.spans(kind, "")
+	}
+	return d.index.spans(kind, d.name)
+}
+
+func (r *restoration) fill(ctx context.Context, incoming string) error {
+	if err := r.unpack(ctx, r.backup, incoming); err != nil {
+		return err
+	}
+	if err := secureUnpacked(incoming); err != nil {
+		return err
+	}
+	if tree := filepath.Join(incoming, ownDir); r.OwnApp && exists(tree) {
+		return r.checkExposure(tree)
+	}
+	return nil
+}
+
+// plan checks the dumps, and chooses what to restore. It deletes the directories that are not restored from the incoming ones.
+func (r *restoration) plan(ctx context.Context, db server, own Account) (databases []string, _ error) {
+	if own.isKnown() {
+		index, err := r.readDump(ctx, db, dumpFile)
+		if err != nil {
+			return nil, err
+		}
+		if gap := r.dumpGap(index.tables); gap != "" && !r.Force {
+			return nil, exit.Errorf(exit.DataErr, "the backup's database is incomplete, because %s; use an earlier backup, or go on regardless with crm -F", gap)
+		}
+		r.dumped = []dumpedDatabase{{name: own.Database, isSite: true, file: dumpFile, index: index}}
+	}
+	directories, err := otherDirectories(r.path(incomingDir))
+	if err != nil {
+		return nil, err
+	}
+	var others dumpIndex
+	if exists(r.path(incomingDir, othersFile)) {
+		if others, err = r.readOthers(ctx, db, own); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range r.Scope.Also {
+		if !slices.Contains(directories, name) && !slices.Contains(others.databases(), name) {
+			return nil, exit.Errorf(exit.Usage, "the backup has no other database or directory named %q", name)
+		}
+	}
+	if err := errors.Join(r.chooseDatabases(ctx, db, own, others, len(directories) > 0), r.chooseDirectories(directories)); err != nil {
+		return nil, err
+	}
+	if r.kept != nil {
+		r.Notify("These stay as they are, although the backup has them: " + strings.Join(r.kept, ", ") + ". To take one back too, add --also NAME, or --all.")
+	}
+	for _, d := range r.dumped {
+		databases = append(databases, d.name)
+	}
+	if r.DryRun {
+		return databases, r.compareConfiguration(r.path(incomingDir, configurationDir), "")
+	}
+	return databases, nil
+}
+
+// readOthers returns the index of the other databases, which is empty if none of them can be wanted.
+func (r *restoration) readOthers(ctx context.Context, db server, own Account) (dumpIndex, error) {
+	if !own.isKnown() {
+		return r.readDump(ctx, db, othersFile)
+	}
+	if r.Scope.OnlySite && len(r.Scope.Also) == 0 {
+		return dumpIndex{}, nil
+	}
+	index, err := r.readDump(ctx, db, othersFile)
+	if err != nil {
+		return index, fmt.Errorf("%w, or add --only-site", err)
+	}
+	return index, nil
+}
+
+// readDump indexes an incoming dump, and refuses one that this server cannot load.
+func (r *restoration) readDump(ctx context.Context, db server, name string) (dumpIndex, error) {
+	file, err := nofollow.Open(r.path(incomingDir, name))
+	if err != nil {
+		return dumpIndex{}, err
+	}
+	defer file.Close()
+	index, err := indexDump(cancellableReader{ctx, file})
+	if err != nil {
+		return index, exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w; use another backup", name, err)
+	}
+	known := db.collations(ctx)
+	for _, collation := range index.collations {
+		if !slices.Contains(known, collation) {
+			return index, exit.Errorf(exit.DataErr, "%s in the backup needs the collation %s, which this database server lacks; "+
+				"unpack the backup, and bring in its www and %s with crm site import", name, collation, dumpFile)
+		}
+	}
+	return index, nil
+}
+
+// chooseDatabases decides on each database in the dump of the others.
+func (r *restoration) chooseDatabases(ctx context.Context, db server, own Account, others dumpIndex, hasOtherDirectories bool) error {
+	unfinished, err := r.unfinishedDatabases()
+	if err != nil {
+		return err
+	}
+	siteDatabase := own.Database
+	if !own.isKnown() {
+		siteDatabase = r.inPlaceDatabase(others.databases(), hasOtherDirectories)
+	}
+	for _, name := range others.databases() {
+		inUse, err := db.hasContent(ctx, name)
+		if err != nil {
+			return err
+		}
+		isSite := name == siteDatabase
+		// If it is not known which database is the site's, each one that is restored may be.
+		mayBeSite := isSite || siteDatabase == ""
+		if isSite || r.Scope.includes(name, inUse && !slices.Contains(unfinished, name)) {
+			r.dumped = append(r.dumped, dumpedDatabase{name: name, isSite: mayBeSite, file: othersFile, index: others})
+			continue
+		}
+		if mayBeSite && len(r.Scope.Also) == 0 {
+			return exit.Errorf(exit.Usage, "this site was not imported, so the backup does not say which of its databases (%s) is the site's; "+
+				"name that one with --also NAME, or take all back with --all", strings.Join(others.databases(), ", "))
+		}
+		r.kept = append(r.kept, "the database "+name)
+	}
+	return nil
+}
+
+// inPlaceDatabase returns the database of an incoming application that was installed in place, or "" if that is not known.
+func (r *restoration) inPlaceDatabase(dumped []string, hasOtherDirectories bool) string {
+	if name := r.settingsIn(r.path(incomingDir, ownDir))["DB_NAME"]; slices.Contains(dumped, name) {
+		return name
+	}
+	if len(dumped) == 1 && !hasOtherDirectories { // there is no other site to which it could belong
+		return dumped[0]
+	}
+	return ""
+}
+
+// otherDirectories returns the entries of an unpacked backup that do not belong to the site itself. Some may be plain files.
+func otherDirectories(dir string) ([]string, error) {
+	own := []string{accountFile, ownDir, contentDir, htaccessFile, settingsFile, tlsDir, certificatesDir, certbotDir, challengesDir}
+	names, err := contentOf(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(own, name) }), err
+}
+
+func (r *restoration) chooseDirectories(names []string) error {
+	for _, name := range names {
+		entries, err := os.ReadDir(r.path(name) + "/") // with the slash, a named pipe fails instead of blocking
+		isEmptyDirectory := err == nil && len(entries) == 0
+		if r.Scope.includes(name, exists(r.path(name)) && !isEmptyDirectory) {
+			continue
+		}
+		r.kept = append(r.kept, r.path(name))
+		if err := os.RemoveAll(r.path(incomingDir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unfinishedDatabases returns those that an earlier restore began to load, and did not finish. They have tables, but are no site's data.
+func (s Site) unfinishedDatabases() (names []string, _ error) {
+	text, err := nofollow.ReadFile(s.path(unfinishedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &names)
+	}
+	return names, err
+}
+
+// loadSite loads the tables of the site's own database.
+func (r *restoration) loadSite(ctx context.Context, db server, own Account) error {
+	if own.isKnown() {
+		if err := r.create(ctx, db, own); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.dumped {
+		if !d.isSite {
+			continue
+		}
+		if err := r.loadTables(ctx, db, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadRest loads the other databases, then the accounts, whose grants need the tables, and then the views, which need their definers.
+func (r *restoration) loadRest(ctx context.Context, db server, own Account) error {
+	var failures []error
+	for _, d := range r.dumped {
+		if !d.isSite {
+			failures = append(failures, r.loadTables(ctx, db, d))
+		}
+	}
+	if !r.Scope.OnlySite || !own.isKnown() { // an application that was installed in place has no other record of its account
+		failures = append(failures, r.loadAccounts(ctx, db, own))
+	}
+	for _, d := range r.dumped {
+		for _, view := range d.spans(viewSection) {
+			if err := r.loadSpans(ctx, db, d, []span{view}, "--database="+d.name); err != nil {
+				failures = append(failures, fmt.Errorf("a view of the database %s is not restored: %w", d.name, err))
+			}
+		}
+	}
+	failures = append(failures, r.keepConfiguration())
+	if err := errors.Join(failures...); err != nil {
+		return fmt.Errorf("the site is restored, but %w\nfix the cause, and run the command again", err)
+	}
+	return nil
+}
+
+// loadTables loads a database without its views. It is listed in unfinishedFile until it is complete.
+func (r *restoration) loadTables(ctx context.Context, db server, d dumpedDatabase) error {
+	var options []string
+	if d.file == dumpFile { // the dump of the others creates and selects its databases itself
+		options = []string{"--database=" + d.name}
+	}
+	unfinished, err := r.unfinishedDatabases()
+	if err != nil {
+		return err
+	}
+	unfinished = slices.DeleteFunc(unfinished, func(name string) bool { return name == d.name })
+	if err := r.recordUnfinished(append(unfinished, d.name)); err != nil {
+		return err
+	}
+	if err := r.loadSpans(ctx, db, d, d.spans(dataSection), options...); err != nil {
+		return fmt.Errorf("the database %s is not restored: %w", d.name, err)
+	}
+	return r.recordUnfinished(unfinished)
+}
+
+func (s Site) recordUnfinished(databases []string) error {
+	if len(databases) == 0 {
+		return os.Remove(s.path(unfinishedFile))
+	}
+	text, _ := json.Marshal(databases) // it has nothing but strings
+	return renameio.WriteFile(s.path(unfinishedFile), text, 0o600, renameio.WithTempDir(s.Dir))
+}
+
+func (r *restoration) loadSpans(ctx context.Context, db server, d dumpedDatabase, spans []span, options ...string) error {
+	file, err := nofollow.Open(r.path(incomingDir, d.file))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return r.execute(ctx, db, r.Root, d.index.statements(file, spans...), options...)
+}
+
+func (s Site) unpack(ctx context.Context, backup, incoming string) error {
+	if isBackup(backup) {
+		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
+	}
+	overlong := strings.Repeat("?", maxPath+1) + "*" // a tar pattern for any path longer than maxPath
+	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong, "-xf", backup, "-C", incoming)
+	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
+	if err := run(tar); err != nil {
+		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
+	}
+	list := exec.CommandContext(ctx, "tar", "--record-size=1M", "--wildcards", "-tf", backup, overlong)
+	list.Env = tar.Env
+	if paths, _ := list.Output(); len(paths) > 0 { // tar fails if there are none
+		s.Notify(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
+	}
+	return nil
+}
+
+// secureUnpacked restricts the unpacked directory and its dumps to root, because unpacking has set the backup's owners
+// and modes. It refuses a dump that is not a regular file.
+func secureUnpacked(incoming string) error {
+	if err := errors.Join(os.Chown(incoming, os.Geteuid(), -1), os.Chmod(incoming, 0o700)); err != nil {
+		return err
+	}
+	for _, name := range []string{dumpFile, othersFile, grantsFile, accountFile} {
+		path := filepath.Join(incoming, name)
+		info, err := os.Lstat(path)
+		if err != nil { // checkKind says what is missing
+			continue
+		}
+		if !info.Mode().IsRegular() {
+			return exit.Errorf(exit.DataErr, "%s in the backup is not a regular file; replace it with a copy", name)
+		}
+		if err := os.Chmod(path, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/crm/exit"
+)
+
+// This file ends work that is about to fill a file system.
+
+const (
+	// reserve is the space that a command leaves to the running site, in bytes.
+	reserve       = 32 << 20
+	spaceInterval = 50 * time.Millisecond
+)
+
+// room is the free space that must remain in a directory.
+type room struct {
+	dir     string
+	reserve uint64 // bytes
+	full    error  // the error if less is free
+}
+
+// diskSpace returns the bytes that ordinary users can still write in dir, and its file system's size. Both are 0 if they are not known.
+func diskSpace(dir string) (free, size uint64) {
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) != nil {
+		return 0, 0
+	}
+	return disk.Bavail * uint64(disk.Bsize), disk.Blocks * uint64(disk.Bsize)
+}
+
+func (r room) check() error {
+	if free, size := diskSpace(r.dir); size > 0 && free < r.reserve {
+		return r.full
+	}
+	return nil
+}
+
+// during runs work, and cancels it when too little space is left.
+func (r room) during(ctx context.Context, work func(context.Context) error) error {
+	if err := r.check(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for tick := time.Tick(spaceInterval); ctx.Err() == nil; <-tick {
+			if err := r.check(); err != nil {
+				cancel(err)
+			}
+		}
+	}()
+	err := work(ctx)
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// whileSpaceLasts cancels work that is about to fill the site's storage.
+func (s Site) whileSpaceLasts(ctx context.Context, work func(context.Context) error) error {
+	full := exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; delete %s*, or grow the disk", s.Dir, s.path(previousPrefix))
+	return room{dir: s.Dir, reserve: reserve, full: full}.during(ctx, work)
+}
