@@ -176,13 +176,16 @@ func (s *session) printNext(nodes ...string) {
 	}
 }
 
-// agreedScript returns the configuration to load. It asks the owner to accept the site's risk, if there is one. With
-// --yes the risk is not accepted, so crm health warns of it.
+// agreedScript returns the configuration to load. It asks the owner to accept the site's risk, if there is one. --yes
+// counts as no.
 func (s *session) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
 	risk := site.Acceptance
 	unattended, _ := s.Flags.GetBool("yes")
-	if risk.Question == "" || unattended || plan.Loaded {
+	if risk.Question == "" || plan.Loaded {
 		return site.Script(), nil
+	}
+	if unattended {
+		return "", exit.Errorf(exit.Unsatisfied, "%s\nnothing was changed", risk.Refusal)
 	}
 	return site.WithDate(risk.Configuration), s.Confirm(ctx, risk.Question+" (y/n)? ")
 }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,6 +26,9 @@ type Disk struct {
 	Size int64  `json:"size"` // bytes
 	// Use says why the disk is not blank, such as "is in use". A disk may be written to only if Use is empty.
 	Use string `json:"use"`
+	// ReadsAsZeros is true if Use is empty and all samples of the disk are zeros. A disk can hold data without any signature, as
+	// with plain dm-crypt. Releases up to 1.4.0 report false.
+	ReadsAsZeros bool `json:"zeros,omitempty"`
 }
 
 // disks lists the block devices that have a size.
@@ -43,6 +47,7 @@ func disks(ctx context.Context, sys, dev string) (all []Disk, err error) {
 		d := Disk{Path: filepath.Join(dev, e.Name()), Size: sectors * 512}
 		d.Name = cmp.Or(stable[d.Path], d.Path)
 		d.Use = diskUse(ctx, d.Path)
+		d.ReadsAsZeros = d.Use == "" && readsAsZeros(d.Path, d.Size)
 		all = append(all, d)
 	}
 	return all, err
@@ -95,4 +100,39 @@ func diskUse(ctx context.Context, path string) string {
 		return "has data"
 	}
 	return "has data (" + strings.Join(found, ", ") + ")"
+}
+
+// extent is a range of bytes on a disk.
+type extent struct{ offset, length int64 }
+
+// samplesOf returns the parts of a disk that [readsAsZeros] reads: both ends, where formats keep their headers, and blocks at
+// regular distances between them. Reading all of a large disk would take hours.
+func samplesOf(size int64) []extent {
+	const mebibyte, block, blocksBetween = 1 << 20, 4096, 256
+	head, tail := min(size, 16*mebibyte), min(size, mebibyte)
+	samples := []extent{{0, head}, {size - tail, tail}}
+	distance := max(1, size/blocksBetween/mebibyte) * mebibyte // partitions and volumes begin at whole MiB
+	for offset := head; offset < size-tail; offset += distance {
+		samples = append(samples, extent{offset, block})
+	}
+	return samples
+}
+
+// readsAsZeros reports whether all samples of a disk could be read, and contain only zeros.
+func readsAsZeros(path string, size int64) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	buffer := make([]byte, 64<<10)
+	for _, sample := range samplesOf(size) {
+		for done := int64(0); done < sample.length; done += int64(len(buffer)) {
+			part := buffer[:min(int64(len(buffer)), sample.length-done)]
+			if _, err := f.ReadAt(part, sample.offset+done); err != nil || bytes.Count(part, []byte{0}) != len(part) {
+				return false
+			}
+		}
+	}
+	return true
 }

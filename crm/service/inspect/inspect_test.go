@@ -71,13 +71,39 @@ func TestDisks(t *testing.T) {
 	}
 	got, err := disks(t.Context(), sys, dev)
 	want := []Disk{
-		{dev + "/sda", dev + "/sda", 2 << 20, "has data (dos)"},
-		{dev + "/sdb", dev + "/disk/by-id/wwn-1", 2 << 20, ""},
-		{dev + "/sdc", dev + "/sdc", 2 << 20, "cannot be read: EOF"},
-		{dev + "/sdd", dev + "/sdd", 2 << 20, "has data (sbd)"},
+		{dev + "/sda", dev + "/sda", 2 << 20, "has data (dos)", false},
+		{dev + "/sdb", dev + "/disk/by-id/wwn-1", 2 << 20, "", true},
+		{dev + "/sdc", dev + "/sdc", 2 << 20, "cannot be read: EOF", false},
+		{dev + "/sdd", dev + "/sdd", 2 << 20, "has data (sbd)", false},
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+}
+
+func TestDataWithoutSignature(t *testing.T) {
+	const mebibyte, size = 1 << 20, 1 << 30
+	for name, data := range map[string]extent{
+		"nothing":               {},
+		"plain dm-crypt":        {0, 8 * mebibyte},
+		"behind a zeroed start": {10*mebibyte + 5000, 1},
+		"a lost partition":      {301 * mebibyte, 8 * mebibyte},
+		"the last byte":         {size - 1, 1},
+	} {
+		disk, err := os.Create(t.TempDir() + "/disk")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = disk.WriteAt([]byte(strings.Repeat("x", int(data.length))), data.offset)
+		if err := errors.Join(err, disk.Truncate(size), disk.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got := readsAsZeros(disk.Name(), size); got != (data.length == 0) {
+			t.Errorf("%s: readsAsZeros is %v", name, got)
+		}
+		if readsAsZeros(disk.Name(), 2*size) {
+			t.Errorf("%s: a disk that cannot be read to its end counts as zeros", name)
+		}
 	}
 }
 

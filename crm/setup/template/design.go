@@ -112,10 +112,11 @@ type ExtraMachine struct {
 	Runs  []string
 }
 
-// Acceptance is a risk that the owner can accept only interactively. It is zero if the site has none.
+// Acceptance is a risk that the owner must accept at a prompt, or with a variable. It is zero if the site has none.
 type Acceptance struct {
 	Question      string
 	Configuration string // loaded instead of Design.Configuration if the owner agrees
+	Refusal       string // the error for a run with --yes, which accepts no risk
 }
 
 // AddQuestions extends an inspection, so that its result shows whether a machine meets the needs.

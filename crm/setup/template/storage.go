@@ -170,8 +170,12 @@ func blankDisks(m inspect.Machine) (names []string) {
 	return names
 }
 
+// onlyBlankDisk returns the disk that may be formatted although the owner has not named it, or "". The lack of a signature is not
+// enough for that.
 func onlyBlankDisk(m inspect.Machine) string {
-	if blank := blankDisks(m); len(blank) == 1 {
+	blank := blankDisks(m)
+	isZeroed := func(d inspect.Disk) bool { return d.Name == blank[0] && d.ReadsAsZeros }
+	if len(blank) == 1 && slices.ContainsFunc(m.Disks, isZeroed) {
 		return blank[0]
 	}
 	return ""

@@ -173,7 +173,8 @@ func (s *story) load(site Site, plan Plan, c Cluster) {
 		s.out.say("load on %s:", site.Members())
 		s.out.text("site.crm", site.Script())
 		if risk := site.Acceptance; risk.Question != "" {
-			s.out.say("or, accepting that %s has separate data:", strings.Fields(risk.Question)[1])
+			s.out.say("with --yes: %s", risk.Refusal)
+			s.out.say("after a yes at the prompt:")
 			s.out.text("site.crm", site.WithDate(risk.Configuration))
 		}
 		s.out.quote(site.Assumed)

@@ -64,7 +64,7 @@ func (w *world) join(node string) {
 		Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 		Disks: []inspect.Disk{
 			{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"},
-			{Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30},
+			{Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30, ReadsAsZeros: true},
 		},
 		Files: map[string]inspect.File{"/dev/disk/by-id/" + node: {Path: "/dev/vdb"}},
 		Units: map[string]inspect.Unit{
@@ -377,6 +377,8 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.DRBD = arg
 	case "nic":
 		h.Nets[0].Device, h.Nets[2].Device = arg, arg
+	case "encrypts": // its second disk, which then has no signature
+		h.Disks[1].ReadsAsZeros = false
 	case "shrinks":
 		h.Disks[1].Size /= 2
 	case "runs":

@@ -45,7 +45,7 @@ func debianPair() *Cluster {
 			Node: node, Release: "1.1.0", Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 			Nets:     []inspect.Net{{Device: "ens3", Address: netip.MustParsePrefix(address + "/24")}, {Device: "ens4", Address: netip.MustParsePrefix("10.1.0.1/24")}},
 			Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30}},
+			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30, ReadsAsZeros: true}},
 			Files:    map[string]inspect.File{"/dev/vda": {Path: "/dev/vda"}, "/dev/vda14": {Path: "/dev/vda14"}, "/dev/disk/by-id/" + node: {Path: "/dev/vdb"}},
 			Units:    map[string]inspect.Unit{"apache2": {Name: "apache2", Enabled: true, Active: true}, "mariadb": {Name: "mariadb", Enabled: true, Active: true}},
 			Users:    map[string]string{"www-data": "33", "mysql": "104"},

@@ -38,8 +38,12 @@ func TestAdvice(t *testing.T) {
 	}{
 		{usual, stock, "warnings: []"},
 		{usual, stock, "copies no data"},
-		{usual + " service=postgresql@15-main", stock, "postgresql@15-main is a database"},
-		{usual + " service=mariadb runs=once", stock, "mariadb is a database"},
+		{usual + " service=postgresql@15-main", stock, "postgresql@15-main has separate data"},
+		{usual + " service=mariadb runs=once", stock, "mariadb has separate data"},
+		{usual + " service=none port=3306", stock, "the server on port 3306 has separate data"},
+		{usual + " service=none port=6432 check=pgsql", stock, "the server on port 6432 has separate data"},
+		{usual + " service=none check=pgsql follow=primary", stock, `refusal: ""`},
+		{usual + " service=mariadb accept-separate-data=yes", stock, `refusal: ""`},
 		{usual, stock, "only if the tie-breaker 192.0.2.1 answers"},
 		{usual + " tiebreaker=none", stock, "There is no tie-breaker"},
 		{usual, ownTiebreaker, "tie-breaker 192.0.2.2 answers"},
@@ -55,6 +59,7 @@ func TestAdvice(t *testing.T) {
 		row.change(c)
 		site, _, err := planned(c, row.command)
 		got := fmt.Sprintln(err, site.FailoverSummary(*c), "warnings:", site.Warnings(*c))
+		got += fmt.Sprintf("refusal: %q", site.Acceptance.Refusal)
 		if !strings.Contains(got, row.want) {
 			t.Errorf("%s: want %q in: %s", row.command, row.want, got)
 		}

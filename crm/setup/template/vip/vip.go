@@ -44,6 +44,8 @@ type Values struct {
 	// Follow applies only if Unit is empty.
 	Follow Follow
 	Claim  Claim
+
+	AcceptsSeparateData bool
 }
 
 // Runs says where the unit runs.
@@ -100,6 +102,11 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
 		},
 		v.Claim.Variable(),
+		{
+			Name: risk.AcceptSeparate, Value: form.Bind(&v.AcceptsSeparateData, form.YesOrNo),
+			Meaning: `"yes" if the server is a database that replicates its data by itself, or whose copies may differ`,
+			Default: "no", Asked: form.Never,
+		},
 	}, v.FencingVariables(c, v.Workload))
 }
 
@@ -136,9 +143,6 @@ func (v *Values) clientPorts() []template.ClientPort {
 	return template.ClientPorts(v.Port, v.Check)
 }
 
-// isSeparateDatabase reports whether the site's unit is a database, of which each machine would then have a separate copy.
-func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
-
 // configuration renders the crm script. meta has extra meta attributes for the unit, each after a space.
 func (v *Values) configuration(meta string) string {
 	return texts.Render("vip.crm", struct {
@@ -167,13 +171,27 @@ func (v *Values) Design() (template.Design, error) {
 	} else {
 		d.Assumed = texts.Render("assumed.crm", v)
 	}
-	if v.isSeparateDatabase() {
-		d.Acceptance = template.Acceptance{
-			Question:      "Does " + v.Unit + " replicate its data by itself, or may the two databases differ",
-			Configuration: v.configuration(" " + risk.AcceptSeparate + "=true"),
-		}
+	if v.Clone == "" && risk.IsDatabase(v.Unit) {
+		v.requireAcceptance(&d, v.Unit, v.configuration(" "+risk.AcceptSeparate+"=true"))
 	}
 	return d, nil
+}
+
+// requireAcceptance makes a design depend on the owner's word that each machine may have its own database. server names that
+// database in messages, and accepted is the configuration to load once the owner has agreed.
+func (v *Values) requireAcceptance(d *template.Design, server, accepted string) {
+	if v.AcceptsSeparateData {
+		d.Configuration = accepted
+		return
+	}
+	const consequence = "after a failover, clients would not see what they wrote before"
+	d.Acceptance = template.Acceptance{
+		Question: fmt.Sprintf("Each machine has its own database, so %s.\n"+
+			"Does %s replicate its data by itself, or may the databases differ", consequence, server),
+		Refusal: fmt.Sprintf("%s has separate data on each machine, so %s; to fail over with the data, use crm template "+
+			"service; if the database replicates itself, specify %s=yes", server, consequence, risk.AcceptSeparate),
+		Configuration: accepted,
+	}
 }
 
 // Plan implements [template.Values].
@@ -190,11 +208,5 @@ func (v *Values) Warnings(template.Cluster) []string {
 		return []string{fmt.Sprintf(`port=%d is Patroni's API, so nothing tests whether clients reach the database; `+
 			`specify port=5432 check="%s port=%[1]d"`, v.Port, v.Check)}
 	}
-	if !v.isSeparateDatabase() {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s is a database, and each machine has its own data, so after a failover clients do "+
-		"not see what they wrote before; crm health warns until you accept that, at the prompt or with: "+
-		"crm resource meta %s set %s true; to fail over with the data, use crm template service",
-		v.Unit, v.Names().ID(catalog.Server), risk.AcceptSeparate)}
+	return nil
 }
