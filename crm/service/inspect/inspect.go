@@ -103,6 +103,9 @@ type Machine struct {
 	Installer Installer `json:"installer,omitempty"`
 	Firewall  Firewall  `json:"firewall,omitempty"`
 	PHP       PHPs      `json:"php,omitzero"`
+
+	// NFSClients are the hosts that have a session with the NFS 4 server. Releases up to 1.4.0 report none.
+	NFSClients []netip.Addr `json:"nfs_clients,omitempty"`
 }
 
 // Saved are the answers with which a machine was prepared for a site.
@@ -172,6 +175,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Volumes = volumes(q.Volumes)
 	m.Mirrors = mirrors(ctx)
 	m.Exports = exports()
+	m.NFSClients = nfsClients("/proc/fs/nfsd/clients")
 	m.Groups = groups(q.Groups)
 	m.Sites = sites()
 	m.Answers, m.AnswersSaved = m.Sites[q.Template].Text, m.Sites[q.Template].Written

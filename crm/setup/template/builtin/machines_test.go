@@ -364,6 +364,8 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.Unreachable = append(h.Unreachable, arg)
 	case "exports":
 		h.Exports = args
+	case "admits": // an NFS client
+		h.NFSClients = append(h.NFSClients, netip.MustParseAddr(arg))
 	case "mirrors":
 		h.Mirrors = inspect.Mirrors{Minors: []int{0, 1}, Ports: []int{7790}}
 	case "confines":

@@ -8,7 +8,7 @@ var All = []*Example{
 		Name: "ha-lamp", Short: "WordPress on six machines: two directors, two web servers and two storage machines; includes configuration files and instructions",
 		dir: "ha-lamp", files: []string{"fencing.crm", "site.crm", "README.md", "files"},
 		variables: []variable{
-			{name: "network", meaning: "the network that contains the site's addresses and all the machines; wp-content is exported to this network over NFS", example: "10.77.0.0/24", kind: network4,
+			{name: "network", meaning: "the network that contains the site's addresses and all the machines", example: "10.77.0.0/24", kind: network4,
 				patterns: []string{"{}", "cidr_netmask={bits}", "{base}/{mask}"}},
 			{name: "address", meaning: "the virtual IP of the site; it moves with the active director", example: "10.77.0.100", kind: ipv4, network: "network"},
 			{name: "url", meaning: "the URL of the WordPress site", example: "http://{address}", kind: webSite},

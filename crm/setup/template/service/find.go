@@ -147,17 +147,6 @@ func (f finder) members() string {
 	return memberList.Format(all)
 }
 
-// clients detects the variable clients as the virtual IP's subnet. It detects nothing if the machine already has NFS exports,
-// because the subnet might admit more clients than those do.
-func (f finder) clients() string {
-	source := f.dataSource(f.c)
-	network := template.NetOf(source, f.Address).Address
-	if !network.IsValid() || source.Exports != nil {
-		return ""
-	}
-	return network.Masked().String()
-}
-
 // listens returns the addresses at which the last unit listens now.
 func (f finder) listens() []netip.AddrPort {
 	all := f.servicesOn(f.dataSource(f.c))

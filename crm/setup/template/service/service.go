@@ -29,7 +29,7 @@ var Template = &template.Template{
 	Noun:  "service",
 	Example: "crm template service --apply name=pg units=postgresql dirs=/var/lib/postgresql,/etc/postgresql " +
 		"address=192.0.2.21\n" +
-		"crm template service --apply name=files exports=/srv/share address=192.0.2.22\n" +
+		"crm template service --apply name=files exports=/srv/share clients=192.0.2.50 address=192.0.2.22\n" +
 		"crm template service --remove name=pg",
 	Main: []catalog.Resource{catalog.Data},
 	New:  func() template.Values { return &Values{} },

@@ -43,6 +43,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	here, mounted, units := p.Side(p.Cluster.Here), p.mountedNow(), p.newUnits()
 	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
 	p.checkUpdate(from, units)
+	plan.Warnings = append(plan.Warnings, p.checkClients(u)...)
 	p.checkMovable(added, dropped)
 	p.checkAddedDirs(added, mounted, u.Once[fromVariable])
 	if mounted == nil {

@@ -36,6 +36,7 @@ const (
 	dirsVariable    = "dirs"
 	fromVariable    = "from"
 	membersVariable = "members"
+	clientsVariable = "clients"
 )
 
 func (v *Values) Variables(c template.Cluster) []form.Variable {
@@ -92,10 +93,9 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 		Default: "{units}", Derive: v.unitList, Asked: form.Never, Internal: true,
 		Find: f.members, DependsOn: unitsVariable,
 	}, {
-		Name: "clients", Value: form.Bind(&v.Clients, form.List("networks or hosts", client)),
+		Name: clientsVariable, Value: form.Bind(&v.Clients, form.List("networks or hosts", client)),
 		Meaning: "who may mount the exports",
-		Default: "10.77.0.0/24", Asked: form.Required, When: withExports, Update: form.Changeable,
-		Find: f.clients, FoundBy: "detected: the network of the address",
+		Default: "10.77.0.13", Asked: form.Required, When: withExports, Update: form.Changeable,
 	}, {
 		Name: "export-options", Value: form.Bind(&v.ExportOptions, form.MountOptions),
 		Meaning: "the options of the exports, as in exports(5)",
