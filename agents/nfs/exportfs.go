@@ -274,7 +274,7 @@ func (a *Exporter) stop(ctx context.Context, x exports) error {
 			return fmt.Errorf("%s is still exported", want.spec())
 		}
 		if x.unlock {
-			if err := a.paths.unlock(want.dir); err != nil {
+			if err := a.paths.unlockIfUnused(want.dir, have); err != nil {
 				return err
 			}
 		}

@@ -58,15 +58,6 @@ func threadsOf(file string) (int, error) {
 	return 0, err
 }
 
-// unlock releases the clients' locks on a file system.
-func (p paths) unlock(dir string) error {
-	err := os.WriteFile(filepath.Join(p.nfsd, "unlock_filesystem"), []byte(dir+"\n"), 0)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot release the locks on %s: %w", dir, err)
-	}
-	return nil
-}
-
 // endGrace ends the NFS 4 grace period, so that clients can open files at once. No client can reclaim a lock afterwards.
 func (p paths) endGrace() error {
 	err := os.WriteFile(filepath.Join(p.nfsd, "v4_end_grace"), []byte("Y\n"), 0)

@@ -66,7 +66,7 @@ var ExportMetadata = resources.Metadata{
 		{Name: "options", Type: resources.ParamString, Short: "Export options",
 			Long: "As in exports(5), but without parentheses, for example \"rw,no_root_squash\". The fsid parameter overrides an fsid given here."},
 		{Name: "unlock_on_stop", Type: resources.ParamBoolean, Default: "1", Short: "Release locks when stopping",
-			Long: "Makes the kernel release the clients' NFS 3 locks on the file system, so that the file system can be unmounted."},
+			Long: "Makes the kernel release the clients' NFS 3 locks on the file system, so that the file system can be unmounted. Since Linux 6.9, this also revokes the NFS 4 opens and locks there. So the agent does it only if the server offers NFS 3, and no other export of that file system is left."},
 		{Name: "wait_for_leasetime_on_stop", Type: resources.ParamBoolean, Default: "0", Short: "Wait for leases to expire when stopping",
 			Long: "Waiting is needed only if the NFS server keeps running on this node while the file system moves to another node. In that case, files opened by NFS 4 clients keep the file system busy until the clients' leases expire. Set the stop timeout higher than the lease time."},
 		{Name: "rmtab_backup", Type: resources.ParamString, Default: ".rmtab", Short: "Where to keep the list of NFS 3 mounts",
