@@ -265,22 +265,23 @@ lab bench-year bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab bench-year: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(filter systemd,$(RUN)),routing=$(call root,bookworm,routing.packages); patroni=$(call root,bookworm,patroni.packages); office=$(call root,bookworm,office.packages);) \
+	$(if $(filter systemd,$(RUN)),routing=$(call root,bookworm,routing.packages); patroni=$(call root,bookworm,patroni.packages); office=$(call root,bookworm,office.packages); servers=$(call root,bookworm,servers.packages);) \
 	$(if $(WITH_SYSTEMD),root=$(call root,$(DEBIAN),packages); services=$(call root,bookworm,service.packages);) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh);) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$(integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages));) \
 	$(if $(filter lvs pair,$(or $(RUN),lvs)),kernel=$$(integration/lab/build-kernel);) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
 	SYSTOLE_LAB_KERNEL=$$kernel SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) \
-	SYSTOLE_OFFICE_ROOT=$$office SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
+	SYSTOLE_OFFICE_ROOT=$$office SYSTOLE_SERVERS_ROOT=$$servers SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		$(call test,./integration/lab/$(or $(RUN),...),-count=1 -timeout $(LABTIME) -p 1 -v)
 
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
 	$(MAKE) --no-print-directory lab RUN=systemd
 
-platforms: package ## Debian's kernels in QEMU: AppArmor, a blacklisted watchdog, arm64 (SYSTOLE_MYSQL=directory of bin/mysqld; root)
+platforms: build package ## Debian's kernels in QEMU: AppArmor, a blacklisted watchdog, NFS locks, arm64 (SYSTOLE_MYSQL=directory of bin/mysqld; root)
 	$(MAKE) --no-print-directory build GOARCH=arm64
 	integration/platforms/run arm64 build/arm64/bin
+	integration/platforms/run nfs bin
 	integration/platforms/run amd64 build/systole_$(VERSION)_amd64.deb
 
 lab-full: ## every suite of the lab with every variant of the site, and all tables at the end (RUN=three for one suite; 45 minutes; root)

@@ -24,7 +24,13 @@ func TestSharedFilesAreNoBlocker(t *testing.T) {
 	if err := os.Symlink("/bin/false", nginx); err != nil {
 		t.Fatal(err)
 	}
+	lacksLog := t.TempDir() + "/nginx"
+	const script = "#!/bin/sh\necho 'nginx: [emerg] open() \"/srv/www/logs/access.log\" failed' >&2; exit 1\n"
+	if err := os.WriteFile(lacksLog, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	for dir, l := range map[string]launch{
+		"/srv/www":   {main: []commandLine{{path: lacksLog}}},
 		"/etc/nginx": {main: []commandLine{{path: nginx}}},
 		"/srv/conf":  {main: []commandLine{{path: nginx, args: []string{"-c", "/srv/conf/nginx.conf"}}}},
 		"/srv/code":  {main: []commandLine{{path: "/srv/code/app"}}},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -108,11 +109,14 @@ func (l launch) blocker(ctx context.Context, runs bool) error {
 		return err
 	}
 	output := testComplaint(exit)
-	if l.awaitsDirectory(output) {
+	lacksSharedFile := !runs && anyShared(ctx, pathInText.FindAllString(output, -1)...) // such as a log below the document root
+	if lacksSharedFile || l.awaitsDirectory(output) {
 		return nil
 	}
 	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, output)
 }
+
+var pathInText = regexp.MustCompile(`/[^\s"'():,;]+`)
 
 // testComplaint returns the reason why a test has failed. HAProxy begins its lines with a level and its process ID.
 func testComplaint(exit process.Exit) string {

@@ -129,6 +129,12 @@ func TestServices(t *testing.T) {
 	s.run(s.a, update[1]+" --yes")
 	s.served("the update")
 
+	narrow := "crm template service --update --yes name=files"
+	s.run(s.b, narrow+" --dry-run clients=10.77.0.200 2>&1 | grep 'lose access.*"+s.client.Addr.String()+"'")
+	s.run(s.b, narrow+" clients="+s.client.Addr.String()+"; if grep /24 /var/lib/nfs/etab; then exit 1; fi")
+	s.run(s.a, narrow)
+	s.served("the change of clients")
+
 	s.run(s.client, "touch /run/enough")
 	s.until(s.client, "umount /mnt")
 	s.follow("Back to one machine", 0, "")

@@ -45,7 +45,8 @@ func newMachine(node *netlab.Node, debian, cgroups string) (*machine, error) {
 }
 
 func (m *machine) write(name, text string) error {
-	return os.WriteFile(filepath.Join(m.root, name), []byte(text), 0o644)
+	file := filepath.Join(m.root, name)
+	return errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644))
 }
 
 // state says whether the machine has power, and how often it was booted.

@@ -27,8 +27,9 @@ func TestMain(m *testing.M) {
 		os.Exit(holderMain(order))
 	}
 	if os.Getenv("SYSTOLE_SERVICE_ROOT") != "" {
-		// It must be built outside the lab. The test that needs it reports a failure.
+		// They must be built outside the lab. The test that needs one reports a failure.
 		_, _ = releases.Released(releases.Release120)
+		_, _ = releases.Released(releases.Release140)
 	}
 	if !benchmarking() {
 		lab.Main(m)

@@ -16,6 +16,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/effective"
 	"systole/crm/service/inspect"
+	"systole/crm/setup/template/datastep"
 )
 
 // This file has the machines on which the stories play. Like a daemon, a machine answers only what it is asked.
@@ -262,6 +263,8 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) {
 			delete(w.attributes[words[3]], words[5])
 		case strings.HasPrefix(s.Script, "crm configure property"):
 			w.configure("property " + words[3])
+		case says("write-protected mount point"), says("put back the files"), says("make the mount points writable"):
+			w.setAside(h, p, s.Action)
 		case says("second half of the mirror"):
 			w.mark(h, p, "mirror")
 		case says("create the database"), says("record that the data"):
@@ -292,6 +295,17 @@ func (w *world) mark(h *machine, p place, word string) {
 	w.write(h, File{Path: p.mark, Text: word + " " + p.storage[h.Node] + "\n"})
 	if strings.HasPrefix(p.storage[h.Node], "/") {
 		h.Disks[1].Use = "is in use"
+	}
+}
+
+// setAside leaves the records that a step for the old copies would.
+func (w *world) setAside(h *machine, p place, action datastep.Action) {
+	anyRecord := datastep.AsideFile(p.mark, "/")
+	maps.DeleteFunc(h.Files, func(file string, _ inspect.File) bool { return strings.HasPrefix(file, anyRecord) })
+	step, _ := action.(datastep.SetAside)
+	for _, dir := range step.Dirs {
+		w.write(h, File{Path: datastep.AsideFile(p.mark, dir)})
+		w.write(h, File{Path: anyRecord + "*"})
 	}
 }
 

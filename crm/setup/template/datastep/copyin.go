@@ -11,7 +11,7 @@ import (
 )
 
 // CopyIn is the step of --update that adds local directories to a service's storage. The service must be stopped, with its
-// storage still mounted on this machine (see [Pause]). The originals stay. If the storage already has such a directory, that is
+// storage still mounted on this machine (see [Pause]). The originals stay for [SetAside]. If the storage already has such a directory, that is
 // moved to a directory named replaced.*. The step fails if anything writes to the originals during the copy.
 type CopyIn struct {
 	Service Service

@@ -77,7 +77,8 @@ func fileSystemOf(dir string) (mountPoint string, free uint64, err error) {
 }
 
 // CopyOut replaces directories of this machine with those on the storage of a paused service. Each old directory is kept as
-// DIRECTORY.before-NAME, where NAME is the service's name. An older backup of that name gets a numbered suffix.
+// DIRECTORY.before-NAME, where NAME is the service's name. An older backup of that name gets a numbered suffix. If [SetAside]
+// has made that backup already, anything in the mount point is kept as DIRECTORY.standby-NAME.
 type CopyOut struct {
 	Service Service
 	Dirs    []string
@@ -102,12 +103,21 @@ func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
 	return errors.Join(err, h.uninterrupted(ctx, removeTempCopies(c.Dirs)))
 }
 
-// replace renames the old directory, and moves the copy into its place. Unlike rename(2), mv works on overlayfs.
+// replace renames the old directory, and moves the copy into its place.
 func (c CopyOut) replace(dir string) operation {
 	return func(ctx context.Context, h Host) error {
+		s, suffix := c.Service, c.Service.oldCopySuffix()
+		isSetAside, err := exists(AsideFile(s.Storage.MarkFile, dir))
+		if isSetAside {
+			suffix = s.leftoversSuffix()
+			err = h.inOrder(ctx, s.withOwnCopy(dir, ownCopy.release), removeIfEmpty(dir))
+		}
+		if err != nil {
+			return err
+		}
 		found, err := exists(dir)
 		if found {
-			err = h.run(ctx, "mv", "-T", "--backup=numbered", dir, dir+".before-"+c.Service.Name)
+			err = h.run(ctx, "mv", "-T", "--backup=numbered", dir, dir+suffix) // unlike rename(2), mv works on overlayfs
 		}
 		if err != nil {
 			return err

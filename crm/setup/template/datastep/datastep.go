@@ -35,6 +35,8 @@ type Host struct {
 type Cluster interface {
 	// AnyNodeHas reports whether a permanent attribute has this value on some node.
 	AnyNodeHas(ctx context.Context, attribute, value string) (bool, error)
+	// MountPoints returns the directories on which the configured resources mount a file system.
+	MountPoints(ctx context.Context) ([]string, error)
 	Secret(ctx context.Context, resource, parameter string) (string, error)
 
 	// Start, Stop and Move wait for the result.

@@ -48,7 +48,7 @@ func (f Format) checkExport(ctx context.Context, h Host) error {
 }
 
 // Fill stops a service that is not in the cluster yet, and copies its directories to the storage. It replaces what an
-// earlier Fill has copied, and so refuses a storage that the cluster may have used. The originals stay.
+// earlier Fill has copied, and so refuses a storage that the cluster may have used. The originals stay for [SetAside].
 type Fill struct {
 	Service Service
 	Units   []string

@@ -276,7 +276,7 @@ func (m *machine) standIn(ctx context.Context, c Command) (string, error) {
 	switch name {
 	case "modprobe", "drbdadm", "drbdsetup", "udevadm", "systemctl", "mkfs.ext4", "wipefs":
 		return "", nil
-	case "blkid", "sbd":
+	case "blkid", "sbd", "rpm":
 		return "", &ExitError{Program: name, Status: 2}
 	case "mountpoint": // the real one would take most of the tests' time
 		if m.isMounted(last) {
@@ -328,6 +328,10 @@ func (m *machine) change(ctx context.Context, verb string, resources []string, s
 func (m *machine) AnyNodeHas(ctx context.Context, attribute, value string) (bool, error) {
 	has := m.hasOrigin && attribute == "service-app" && value == "origin"
 	return has, m.call(ctx, "cluster attribute", func() error { return nil })
+}
+
+func (m *machine) MountPoints(ctx context.Context) ([]string, error) {
+	return m.dirs, m.call(ctx, "cluster mount points", func() error { return nil })
 }
 
 func (m *machine) Secret(ctx context.Context, resource, parameter string) (string, error) {

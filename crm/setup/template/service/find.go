@@ -15,6 +15,7 @@ import (
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
 	q.Files = append(usualDirs(), v.activeMarker(), v.fstabMark())
+	q.Files = append(q.Files, v.asideFiles()...)
 	if v.Units != nil {
 		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
 	}

@@ -62,9 +62,9 @@ func (p planner) prepareStorage(s template.Side) {
 		p.PlanSecondSide(s)
 	}
 	if !isSource && !p.Admits(s.Node) { // the cluster does not use this machine for the service yet
-		const what = "stop and disable %s; the files of this machine stay, but are no longer used"
-		p.Add(s.Node, p.v.takeOverUnits(p.v.Taken(), what))
+		p.Add(s.Node, p.v.takeOverUnits(p.v.Taken(), "stop and disable %s"))
 	}
+	p.planOldCopy(s)
 }
 
 func sealStep(s template.Side) template.Step {
@@ -110,6 +110,9 @@ func (p planner) checkSameDisk(s, first template.Side) {
 func (p planner) handOver() {
 	source := p.Side(p.Creator)
 	p.Handover = &template.Handover{Work: template.Work{After: []template.Step{sealStep(source)}}}
+	if len(p.v.dirsToSetAside()) > 0 {
+		p.Handover.After = append(p.Handover.After, p.setAsideStep(source))
+	}
 	for _, m := range p.Cluster.Machines {
 		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
 		if m.Node != source.Node && wouldRunUnprepared {
@@ -144,8 +147,9 @@ func (p planner) fill(source, peer template.Side) {
 	}
 	h := p.Handover
 	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). "+
-		"It is down while the data is copied. The originals stay on both machines.",
-		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)))
+		"It is down while the data is copied. "+
+		"Both machines keep their own files as DIRECTORY.before-%s, except in /etc.",
+		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)), p.Name)
 	h.Before = []template.Step{
 		{What: "stop " + commaList(units) + ", and copy " + commaList(dirs) + " to the storage", Action: fill},
 		p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on"),

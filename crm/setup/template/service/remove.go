@@ -33,10 +33,11 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 		p.Refuse("%s has got the data of %s, but its units are running on %s; "+
 			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
 	}
+	result := p.outcomeOn(here, by)
+	r.After = append(r.After, p.oldCopyRemovalStep(here, result))
 	if p.getsData(here) {
 		r.After = append(r.After, p.settleStep(here))
 	}
-	result := p.outcomeOn(here, by)
 	freeing := unitRelease{Values: v, Freed: v.Taken(), RemoveDropIns: true}
 	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
 	if result != idle {
@@ -92,7 +93,7 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 	slices.Reverse(ids) // a group before its members
 	deletion := datastep.Delete{Service: p.serviceOn(here), Resources: ids}
 	pause, resume := p.pause(here, mounted)
-	w.Undo = []template.Step{resume}
+	w.Undo = []template.Step{resume, p.setAsideStep(here)}
 	if !p.v.IsActive(here.Machine) {
 		fetch := datastep.Fetch{Service: p.serviceOn(here)}
 		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})

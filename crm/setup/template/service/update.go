@@ -36,6 +36,9 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		take.Script += texts.Render("unmask", unitRelease{Freed: gone})
 	}
 	plan.After = []template.Step{take}
+	if len(v.dirsToSetAside()) > 0 || len(from.dirsToSetAside()) > 0 {
+		plan.After = append(plan.After, p.setAsideStep(p.Side(p.Cluster.Here)))
+	}
 	if u.PeerUpdated { // the other machine has already changed the storage and the CIB
 		return
 	}
@@ -56,7 +59,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	if !needsPause {
 		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
 	}
-	plan.After = append(plan.After, resume)
+	plan.After = slices.Insert(plan.After, 1, resume) // directly after take, so that no later step prolongs the outage
 	if !needsPause {
 		return
 	}
@@ -64,6 +67,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	plan.Undo = []template.Step{resume}
 	if len(dropped) > 0 {
 		plan.Before = p.copyOut(here, dropped, pause)
+		plan.Undo = append(plan.Undo, planner{common, from}.setAsideStep(here))
 	}
 	if len(units) > 0 {
 		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
@@ -71,7 +75,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 	if len(added) > 0 {
 		plan.Before = append(plan.Before, template.Step{
-			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage; the originals stay",
+			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage",
 			Action: datastep.CopyIn{Service: p.serviceOn(here), Dirs: added},
 		})
 	}

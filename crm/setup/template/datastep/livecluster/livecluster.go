@@ -13,6 +13,7 @@ import (
 	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/effective"
+	"systole/crm/readiness"
 	"systole/crm/service/secret"
 	"systole/crm/setup/template/datastep"
 )
@@ -35,6 +36,20 @@ func (c cluster) AnyNodeHas(ctx context.Context, attribute, value string) (bool,
 	}
 	has := func(node effective.Attributes) bool { return node[attribute] == value }
 	return slices.ContainsFunc(effective.Read(doc.Root(), time.Now()).Nodes(), has), nil
+}
+
+func (c cluster) MountPoints(ctx context.Context) (dirs []string, err error) {
+	doc, err := c.src.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	view := effective.Read(doc.Root(), time.Now())
+	for _, r := range view.Resources() {
+		if readiness.Mounts(r.Agent()) {
+			dirs = append(dirs, readiness.MountPoint(r.Agent(), view.Params(r, nil)))
+		}
+	}
+	return dirs, nil
 }
 
 func (c cluster) Secret(ctx context.Context, resource, parameter string) (string, error) {

@@ -1,0 +1,77 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file write-protects a mount point whose files were set aside. Most jobs run as root, which ignores permissions, so it uses
+// the immutable flag. That does not hinder a mount. Package scripts must write there, so dpkg lifts the flag while it runs.
+//
+// A shell script sets and lifts the flag, because dpkg must go on working after a downgrade or removal of Systole.
+
+// protection is the script's first argument, which it passes to chattr.
+type protection string
+
+const (
+	writeProtect protection = "+i"
+	allowWrites  protection = "-i"
+)
+
+// protectionText takes the directory and find's arguments for the exceptions. The script's second argument is a path that leads
+// beneath any mount. Without it, the script leaves a mounted directory alone. It checks again after cd, which pins what it has
+// entered, so that a failover at that moment cannot make it protect the real data.
+const protectionText = `# Written by crm template service. Run this with +i or -i to forbid or allow writes to the unused mount point.
+dir=%s
+if [ -n "$2" ]; then
+	cd -P "$2" 2>/dev/null || exit
+else
+	! mountpoint -q "$dir" && cd "$dir" && ! mountpoint -q "$dir" || exit 0
+fi
+exec find . -xdev %s\( -type d -o -type f \) -exec chattr "$1" {} +
+`
+
+func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFiles) string {
+	if _, err := unix.IoctlGetUint32(local.dirFD, unix.FS_IOC_GETFLAGS); err != nil {
+		return "# This file system has no immutable flag.\n"
+	}
+	if h.Programs.Has("rpm") && h.run(ctx, "rpm", "--query", "--file", local.dir) == nil {
+		return "# RPM could not upgrade the package that owns this directory if it were immutable.\n"
+	}
+	exceptions := ""
+	for _, dir := range kept.writable {
+		exceptions += "-path " + shellQuote("./"+dir) + " -prune -o "
+	}
+	return fmt.Sprintf(protectionText, shellQuote(local.dir), exceptions)
+}
+
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+func (c ownCopy) runProtection(change protection) operation {
+	return program("sh", c.record, string(change), c.self())
+}
+
+// updateDpkgHook makes dpkg run the service's scripts, or removes the hook when none is left.
+func (s Service) updateDpkgHook(_ context.Context, h Host) error {
+	hook, scripts := h.systemPath("etc/dpkg/dpkg.cfg.d", "systole-"+s.Attribute), asideDir(s.Storage.MarkFile)
+	aside, err := s.dirsSetAside()
+	switch {
+	case err != nil:
+		return err
+	case aside == nil:
+		return errors.Join(os.RemoveAll(hook), os.RemoveAll(scripts))
+	case !isDirectory(filepath.Dir(hook)): // this distribution has no dpkg
+		return nil
+	}
+	// dpkg gives up if a hook fails.
+	const command = `for script in %s/*; do [ ! -f "$script" ] || sh "$script" %s || true; done`
+	return writeDurably(hook, fmt.Sprintf("# Written by crm template service: packages may write to the unused mount points of %s.\n", s.Name)+
+		"pre-invoke="+fmt.Sprintf(command, scripts, allowWrites)+"\n"+
+		"post-invoke="+fmt.Sprintf(command, scripts, writeProtect)+"\n")
+}

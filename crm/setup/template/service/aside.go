@@ -1,0 +1,88 @@
+package service
+
+import (
+	"slices"
+
+	"systole/crm/service/inspect"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
+)
+
+// This file plans what happens to each machine's own copy of the directories, which is outdated once the storage has the data.
+
+// dirsToSetAside returns the directories whose old copy must not stay visible.
+func (v *Values) dirsToSetAside() []string {
+	return slices.DeleteFunc(v.Mounted(), datastep.StaysInPlace)
+}
+
+func (v *Values) asideFile(dir string) string { return datastep.AsideFile(v.Volume().MarkFile, dir) }
+
+// asideFiles returns the files that show which directories a machine has set aside, and a pattern that matches any such file.
+func (v *Values) asideFiles() (files []string) {
+	for _, dir := range v.dirsToSetAside() {
+		files = append(files, v.asideFile(dir))
+	}
+	return append(files, v.anyAsideFile())
+}
+
+func (v *Values) anyAsideFile() string { return v.asideFile("/") + "*" }
+
+// showsOldCopy reports whether a machine has yet to set a directory aside.
+func (v *Values) showsOldCopy(m inspect.Machine, dir string) bool {
+	record, exists := m.Files[v.asideFile(dir)]
+	return !exists || record.Checksum == inspect.Checksum(datastep.Unfinished)
+}
+
+// HasWorkLeft implements [template.LocalWorker]. Releases up to 1.4.0 left the old copies in place.
+func (v *Values) HasWorkLeft(c template.Cluster, m inspect.Machine) bool {
+	return slices.ContainsFunc(v.dirsToSetAside(), func(dir string) bool {
+		return c.Mounts[dir] != "" && v.showsOldCopy(m, dir)
+	})
+}
+
+// setAsideStep returns the step that sets the old copies aside, and gives back those of directories that no longer fail over.
+func (p planner) setAsideStep(s template.Side) template.Step {
+	what := "keep this machine's own " + commaList(p.v.dirsToSetAside()) + " as DIRECTORY.before-" + p.Name +
+		", and leave an empty, write-protected mount point"
+	if len(p.v.dirsToSetAside()) == 0 {
+		what = "leave this machine's own " + commaList(p.v.Mounted()) + " in place"
+	}
+	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s), Dirs: p.v.Mounted()}}
+}
+
+func (p planner) putBackStep(s template.Side) template.Step {
+	what := "put back the files that were set aside as DIRECTORY.before-" + p.Name
+	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s)}}
+}
+
+// planOldCopy adds the step of --apply for a machine's own files. The source sets its files aside only after the handover.
+func (p planner) planOldCopy(s template.Side) {
+	hasSetAside := template.HasFile(s.Machine, p.v.anyAsideFile())
+	switch {
+	case s.Node != p.Cluster.Here && p.Admits(s.Node): // it may run an earlier release, and must not hold up this machine
+	case p.Loaded:
+		if p.v.HasWorkLeft(p.Cluster, s.Machine) {
+			p.Add(s.Node, p.setAsideStep(s))
+		}
+	case p.wasLoaded(): // the resources were deleted, so it is not known which copy will be used
+	case s.Node == p.Creator:
+		if hasSetAside { // it was prepared as the standby, but from= has changed since
+			p.Add(s.Node, p.putBackStep(s))
+		}
+	default:
+		isMissing := func(dir string) bool { return p.v.showsOldCopy(s.Machine, dir) }
+		dirsMayHaveChanged := hasSetAside && s.Answers != p.Answers.Text
+		if slices.ContainsFunc(p.v.dirsToSetAside(), isMissing) || dirsMayHaveChanged {
+			p.Add(s.Node, p.setAsideStep(s))
+		}
+	}
+}
+
+// oldCopyRemovalStep returns the step of --remove for a machine's own files. Those of the source are an outdated state of the
+// service's data, so they stay aside. The other machine's never were that data.
+func (p planner) oldCopyRemovalStep(s template.Side, result outcome) template.Step {
+	if s.Node != p.v.From && result == idle {
+		return p.putBackStep(s)
+	}
+	return template.Step{What: "make the mount points writable", Action: datastep.Unprotect{Service: p.serviceOn(s)}}
+}
