@@ -106,13 +106,18 @@ func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correct
 		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
 }
 
-// ConfirmFence records an administrator's statement that a node is off. It refuses if the node still responds. Both the node that
-// receives the request and the DC probe the target, because a network fault may hide the target from one of them.
+// ConfirmFence records an administrator's statement that a node is off. It refuses if the node still responds, or if the peer
+// in a pair answers for a virtual IP. Both the node that receives the request and the DC probe the target, because a network fault
+// may hide the target from one of them.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	stillUp := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
 	isOther := target != f.name && f.gateway.fabric.Peer(target).Addr() != ""
 	if isOther && f.liveness.answersNow(ctx, target) { // this takes seconds, so the state is read only afterwards
 		return stillUp
+	}
+	if claim, inUse := f.proofs.PeersAddress(ctx, target); inUse {
+		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is not down: %s still answers for the virtual IP %s; "+
+			"power that machine off first, then confirm again", target, claim.MAC, claim.IP)}
 	}
 	if ctx.Err() != nil { // the probe was cut short, so the target's silence proves nothing
 		return failed(context.Cause(ctx))

@@ -121,7 +121,8 @@ func withErrno(err error) error {
 }
 
 // joinAgain is the remedy for a lost log.
-const joinAgain = `Run "crm cluster remove" for this node on another one, move this node's cluster directory ` +
+const joinAgain = `First stop the services on this machine, with "crm cluster standalone stop" or a reboot. ` +
+	`Then run "crm cluster remove" for this node on another one, move this node's cluster directory ` +
 	`(/var/lib/systole) out of the way, and join again. If this is the only node, use "crm cluster restore" instead`
 
 func corrupt(path string, err error) error {

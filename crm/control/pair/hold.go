@@ -27,6 +27,26 @@ type Hold struct {
 	Node         string `json:"node"`
 }
 
+// NewHold returns a node's hold on a DRBD resource, with the IDs and the form that DRBD's own handlers use.
+func NewHold(mirror, clone, node string) Hold {
+	id := func(part string) string { return HoldPrefix + "-" + mirror + "-" + part + clone }
+	return Hold{ID: id(""), RuleID: id("rule-"), ExpressionID: id("expr-"), Clone: clone, Role: "Master", Node: node}
+}
+
+// Holder returns the node that has the hold on a DRBD resource, or "". An unrecognized hold counts as another node's.
+func Holder(configuration *cib.Element, mirror, clone string) string {
+	for l := range configuration.Child("constraints").Each("rsc_location") {
+		if l.ID() != NewHold(mirror, clone, "").ID {
+			continue
+		}
+		if x := l.Path("rule", "expression"); x != nil && x.Get("operation") == "ne" && x.Get("value") != "" {
+			return x.Get("value")
+		}
+		return "another node"
+	}
+	return ""
+}
+
 // Element returns the constraint as XML.
 func (h Hold) Element() *cib.Element {
 	others := cib.New("expression", "attribute", "#uname", "operation", "ne", "value", h.Node, "id", h.ExpressionID)

@@ -54,7 +54,7 @@ func (p *Loop) stopAll(ctx context.Context) {
 // discard deletes the log (rules P10 and P12). It saves outlived, a run number that the daemon's next run must exceed.
 func (p *Loop) discard(ctx context.Context, outlived uint64) {
 	p.retry(ctx, "discarding this machine's log", func() error {
-		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived)); err != nil {
+		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived), p.saveRollback()); err != nil {
 			return err
 		}
 		return p.cfg.Store.Discard()

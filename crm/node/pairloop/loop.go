@@ -91,6 +91,7 @@ type Loop struct {
 	learned     learned
 	beacons     beaconConfig
 	cables      cables
+	stale       pair.StaleWatch
 	findings
 
 	loopState
@@ -108,6 +109,8 @@ type findings struct {
 	power      pair.Power
 	tail       *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt     uint64   // the log index of tail
+
+	rollbackUnsaved bool // the disk lacks Marks.Rollback
 
 	proof        pair.Proof
 	fenced       command.Fencing // the record of that proof
@@ -144,6 +147,7 @@ func New(cfg Config) *Loop {
 	p.jobs.life, p.end = context.WithCancel(context.Background())
 	role, peer := voteRoleOf(cfg.Store)
 	p.peer = peer
+	p.stale = pair.NewStaleWatch(cfg.Store.LastIndex())
 	p.loadSegment()
 	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed, cfg.DisabledRule)
 	p.applyTransition(pair.Decision{}, p.decision)
@@ -250,6 +254,9 @@ func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.De
 	}
 	if from != p.peer || f.Withdrawn {
 		return
+	}
+	if p.stale.Hear(p.sent.Stamp, heartbeat) {
+		p.noteRollback()
 	}
 	was := p.detector.Last.State
 	take(&p.detector, p.cfg.Clock(), heartbeat)

@@ -70,6 +70,17 @@ func (p *Loop) Heard(node string) (boot uint64, lately bool) {
 	return p.peerBoot(), p.peerIsHeard() || p.decision.State == pair.Removed
 }
 
+// PeersAddress asks the network now whether a node that is the peer may still answer for a virtual IP (rule P7).
+func (p *Loop) PeersAddress(ctx context.Context, node string) (_ pair.Claim, inUse bool) {
+	if !p.Mode().Needs(node) {
+		return pair.Claim{}, false
+	}
+	const reach = pair.Everything // a confirmation hands over the data too
+	g := p.segment()
+	s := g.Summarize(p.ask(ctx, p.addresses(node), g, reach), reach)
+	return s.InUse, s.Addresses == pair.Answered
+}
+
 // peerIsHeard reports whether a datagram has come within detect-within. The caller holds p.mu.
 func (p *Loop) peerIsHeard() bool {
 	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
