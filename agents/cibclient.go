@@ -45,8 +45,13 @@ func (r cibClient) ScoreLater(ctx context.Context, op resources.Op, score int, d
 
 // Set sets a transient attribute of this node, or removes it when value is "".
 func (r cibClient) Set(ctx context.Context, op resources.Op, name, value string) error {
+	return r.SetLater(ctx, op, name, value, 0)
+}
+
+// SetLater is like Set, but waits for a delay first. Outside the daemon, the delay is ignored.
+func (r cibClient) SetLater(ctx context.Context, op resources.Op, name, value string, delay time.Duration) error {
 	if r.cfg.Attribute != nil {
-		return r.cfg.Attribute(ctx, name, value, 0)
+		return r.cfg.Attribute(ctx, name, value, delay)
 	}
 	args := []string{"--lifetime", "reboot", "--name", name}
 	if op.Node != "" {

@@ -45,6 +45,8 @@ func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	addresses.LinkPatience = cfg.LinkPatience
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
+	mirrors.Attributes, mirrors.Attribute = cluster.Transient, cluster.SetLater
+	mirrors.Rollback, mirrors.LeftBehind, mirrors.Manages = cfg.Rollback, cfg.LeftBehind, cfg.Manages
 	reals := realserver.Config{Dir: tmp, Attribute: drainAttribute(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
 	gates := gate.Agent{Dir: tmp}
 	// These agents do a job that a systemd unit may also do, such as running nginx. Package substitute coordinates the two.

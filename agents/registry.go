@@ -50,6 +50,9 @@ type Config struct {
 	Manages func(instance string) bool
 	// NodeDown reports whether any node is proven to be down, and when to ask again. It may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
+	// Rollback and LeftBehind are the pair's evidence that this machine's disks are stale; see [drbd.Config]. They may be nil.
+	Rollback   func() uint64
+	LeftBehind func() (since time.Time, may bool)
 	// Guard silences addresses when the lease ends; nil means there is none.
 	Guard resources.AddressGuard
 	// IsProxy reports whether a MAC address is a known ARP proxy for an address. It may be nil.

@@ -1,8 +1,8 @@
 // Package drbd is the agent ocf:systole:drbd. It manages a disk that DRBD mirrors on two nodes, one of which is promoted.
 //
-// The agent keeps no state: it reads the kernel's with drbdsetup, and changes it with drbdsetup and drbdadm. It never
-// forces a promotion. DRBD refuses to promote outdated data, and first calls its fence-peer handler (Systole's
-// drbd-fence-peer) if the peer is disconnected.
+// The agent reads the kernel's state with drbdsetup, and changes it with drbdsetup and drbdadm. It forces a promotion only
+// on an administrator's word. DRBD refuses to promote outdated data, and first calls its fence-peer handler (Systole's
+// drbd-fence-peer) if the peer is disconnected. DESIGN.md says how the agent finds stale data that DRBD takes for current.
 package drbd
 
 import (
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/agents/internal/ocferr"
@@ -38,16 +39,39 @@ type Config struct {
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Fencing reports whether the cluster fences nodes. It may be nil.
 	Fencing func(ctx context.Context, op resources.Op) (bool, error)
+	// Attributes returns the transient attributes of all nodes. Attribute sets one of this node after a delay, and removes it
+	// if the value is "". Both may be nil.
+	Attributes func(ctx context.Context, op resources.Op) (map[string]map[string]string, error)
+	Attribute  func(ctx context.Context, op resources.Op, name, value string, delay time.Duration) error
+	// Rollback returns a number that changes whenever this machine is found restored from a snapshot, or 0. It may be nil.
+	Rollback func() uint64
+	// LeftBehind reports whether an unreachable peer may have been serving clients, and since when. It may be nil.
+	LeftBehind func() (since time.Time, may bool)
+	// Manages reports whether the cluster may change an instance. Only then are the disks compared. Nil means always.
+	Manages func(instance string) bool
 	Log     *slog.Logger // nil discards
 }
 
-// Agent has no state and is safe for concurrent use.
+// Agent is safe for concurrent use.
 type Agent struct{ cfg Config }
 
 // New returns the agent.
 func New(cfg Config) *Agent {
 	cfg.Tools = cfg.Tools.withDefaults()
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	if cfg.Attributes == nil {
+		cfg.Attributes = func(context.Context, resources.Op) (map[string]map[string]string, error) { return nil, nil }
+		cfg.Attribute = func(context.Context, resources.Op, string, string, time.Duration) error { return nil }
+	}
+	if cfg.Rollback == nil {
+		cfg.Rollback = func() uint64 { return 0 }
+	}
+	if cfg.LeftBehind == nil {
+		cfg.LeftBehind = func() (time.Time, bool) { return time.Time{}, false }
+	}
+	if cfg.Manages == nil {
+		cfg.Manages = func(string) bool { return true }
+	}
 	return &Agent{cfg}
 }
 
@@ -68,26 +92,21 @@ type mirror struct {
 	Tools
 	name   string
 	values resources.Values
-	scores [4]int // the parameter adjust_master_score, indexed by the constants below
+	scores [4]int // the parameter adjust_master_score, indexed by the constants in score.go
 	op     resources.Op
 	cfg    Config
+	record *recordFile
+	// attributes asks the cluster at its first call, and then repeats that answer.
+	attributes func() map[string]map[string]string
 }
 
-// The positions in adjust_master_score, by the state of the local disk.
-const (
-	scoreConsistent   = iota // consistent, but possibly outdated
-	scorePeerUpToDate        // not up to date, but connected to a disk that is
-	scorePeerUnknown         // up to date, but this node is secondary and cannot see its peer
-	scoreUpToDate            // up to date, and this node is primary or sees its peer
-)
-
-func (a *Agent) read(op resources.Op) (m mirror, err error) {
+func (a *Agent) read(ctx context.Context, op resources.Op) (m mirror, err error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
 		return m, err
 	}
 	m = mirror{Tools: a.cfg.Tools, name: v.String("drbd_resource"), values: v, op: op, cfg: a.cfg}
-	if strings.HasPrefix(m.name, "-") {
+	if strings.HasPrefix(m.name, "-") || strings.Contains(m.name, "/") {
 		return m, Metadata.Wrong("drbd_resource", "%q is not a valid resource name; use the name from the DRBD configuration", m.name)
 	}
 	if conf := v.String("drbdconf"); conf != Metadata.Parameter("drbdconf").Default {
@@ -104,12 +123,14 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 		}
 		m.scores[i] = n
 	}
+	m.record = m.readRecord()
+	m.attributes = sync.OnceValue(func() map[string]map[string]string { return m.readAttributes(ctx) })
 	return m, nil
 }
 
 // Execute runs one operation.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
-	m, err := a.read(op)
+	m, err := a.read(ctx, op)
 	if err != nil {
 		return ocferr.InvalidParameters(err)
 	}
@@ -142,6 +163,7 @@ func (m mirror) state(ctx context.Context) (State, error) { return m.State(ctx, 
 func (m mirror) requireUp(ctx context.Context) (State, error) {
 	s, err := m.state(ctx)
 	if err == nil && !s.Up {
+		m.noteDown()
 		err = ocferr.Errorf(resources.NotRunning, "%s is not up", m.name)
 	}
 	return s, err
@@ -193,6 +215,13 @@ func (m mirror) start(ctx context.Context) error {
 	if err := m.checkVersion(); err != nil {
 		return err
 	}
+	before, err := m.state(ctx)
+	if err == nil && !before.Up {
+		err = m.examineDisk(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	if err := m.adm(ctx, "adjust", m.name); err != nil {
 		return err
 	}
@@ -208,7 +237,8 @@ func (m mirror) start(ctx context.Context) error {
 		}
 		awaitsPeer := s.peerUnknown() && !s.Alone // in StandAlone, DRBD does not try to connect
 		if !awaitsPeer || time.Now().After(until) || !sleepBriefly(ctx) {
-			m.updateScore(ctx, s)
+			m.observe(ctx, s)
+			m.report(ctx, s)
 			return nil
 		}
 	}
@@ -220,6 +250,8 @@ func (m mirror) stop(ctx context.Context) error {
 	if err != nil || !s.Up {
 		return err
 	}
+	m.observe(ctx, s)
+	defer m.remember()
 	if err := m.stepDown(ctx, s); err != nil {
 		return err
 	}
@@ -237,29 +269,38 @@ func (m mirror) stop(ctx context.Context) error {
 	if s.Up {
 		return fmt.Errorf("the DRBD resource %s was taken down, but DRBD still lists it", m.name)
 	}
+	m.noteCleanStop(ctx)
 	m.setScore(ctx, -1, scoreDelay)
 	return nil
 }
 
-// promote makes this side primary. It retries while DRBD still reports the peer as primary, which may just have died.
+// promote makes this side primary. It retries while DRBD reports a connection: the peer may just have died, or have the device
+// open for a moment. Without a connection, a refusal comes from the fence-peer handler, and is final.
 func (m mirror) promote(ctx context.Context) error {
 	for first := true; ; first = false {
 		s, err := m.requireUp(ctx)
 		if err != nil {
 			return err
 		}
-		if err := s.promotionBlocker(); err != nil {
+		m.reviseTrust(s)
+		var options []string
+		if m.lossAccepted(s) {
+			options = []string{"--force"}
+		} else if err := m.promotionBlocker(s); err != nil {
 			return fmt.Errorf("%s cannot be promoted: %w", m.name, err)
 		}
 		if first {
 			m.dropDeadPrimary(ctx, s)
 		}
-		refused := m.setRole(ctx, primary, m.name, s)
+		refused := m.preferPeersData(ctx, s)
+		if refused == nil {
+			refused = m.setRole(ctx, primary, m.name, s, options...)
+		}
 		if refused == nil {
 			break
 		}
-		mayRetry := s.peerPromoted() && !m.values.Bool("fail_promote_early_if_peer_primary")
-		if !mayRetry || !sleepBriefly(ctx) {
+		failsEarly := s.peerPromoted() && m.values.Bool("fail_promote_early_if_peer_primary")
+		if !s.Connected() || failsEarly || !sleepBriefly(ctx) {
 			return refused
 		}
 	}
@@ -267,11 +308,19 @@ func (m mirror) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.updateScore(ctx, s)
+	m.updateScore(ctx, s) // the record is left to the first monitor, because a write to disk would delay the failover
 	if err := s.primaryFault(); err != nil {
 		return fmt.Errorf("%s is not working after being promoted: %w", m.name, err)
 	}
 	return nil
+}
+
+// promotionBlocker is [State.promotionBlocker], with what only the agent knows.
+func (m mirror) promotionBlocker(s State) error {
+	if m.record.Trust == rolledBack && !s.besideCurrentPeer() {
+		return errors.New("its disk was restored from a snapshot")
+	}
+	return s.promotionBlocker()
 }
 
 func (m mirror) demote(ctx context.Context) error {
@@ -333,11 +382,19 @@ func (m mirror) monitor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var stalled error
 	if !m.op.IsProbe() {
-		m.updateScore(ctx, s)
+		m.observe(ctx, s)
+		if m.outdateIfLeftBehind(ctx, s) {
+			s = s.outdated()
+		}
+		if m.cfg.Manages(cmp.Or(m.op.Instance, m.op.Resource)) {
+			stalled = m.compare(ctx, s)
+		}
+		m.report(ctx, s)
 	}
 	if !s.Promoted() {
-		if warning := m.warning(ctx, s); warning != nil {
+		if warning := m.warning(ctx, s, stalled); warning != nil {
 			return ocferr.With(resources.Degraded, warning)
 		}
 		return nil
@@ -348,40 +405,27 @@ func (m mirror) monitor(ctx context.Context) error {
 	if !m.op.IsProbe() {
 		m.unfenceIfInSync(ctx, s)
 	}
-	if warning := m.warning(ctx, s); warning != nil {
+	if warning := m.warning(ctx, s, stalled); warning != nil {
 		return ocferr.With(resources.DegradedPromoted, warning)
 	}
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }
 
-// scoreDelay postpones changes of the score that are not urgent. Each change makes the cluster plan again, which would
-// delay the failover after a stop or the loss of the peer.
-const scoreDelay = 10 * time.Second
+// observe updates the record from the state of a mirror that is up.
+func (m mirror) observe(ctx context.Context, s State) {
+	m.reviseTrust(s)
+	m.followConnection(ctx, s)
+}
 
-func (m mirror) updateScore(ctx context.Context, s State) {
-	score, delay := m.score(s), time.Duration(0)
-	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
-	if m.op.Action != resources.ActionStart && score > 0 && secondaryLostPeer {
-		delay = scoreDelay
-	}
-	if score <= 0 {
-		score = -1 // remove the score, so that this instance is not promoted
-	}
-	m.setScore(ctx, score, delay)
+// report saves the record, and tells the cluster what follows from it.
+func (m mirror) report(ctx context.Context, s State) {
+	m.remember()
+	m.publish(ctx, s)
+	m.updateScore(ctx, s)
 }
 
 // clusterTimeout bounds a request to the cluster.
 const clusterTimeout = time.Second
-
-// setScore sets the score, or removes it if it is negative. An error is only logged, because a node that has lost the
-// cluster must still be able to stop its resources.
-func (m mirror) setScore(ctx context.Context, score int, delay time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
-	defer cancel()
-	if err := m.cfg.Score(ctx, m.op, score, delay); err != nil {
-		m.cfg.Log.Warn("cannot set the promotion score", "rsc", m.op.Resource, "err", err)
-	}
-}
 
 // unfenceIfInSync has the fencing constraint removed (Config.Whole) if both disks are up to date. DRBD's own handler is not
 // enough for that: DRBD calls it only after a resync, and the call may be interrupted.
@@ -394,22 +438,6 @@ func (m mirror) unfenceIfInSync(ctx context.Context, s State) {
 	if err := m.cfg.Whole(ctx, m.op, m.name); err != nil {
 		m.cfg.Log.Warn("both DRBD copies are up to date, but drbd-unfence-peer failed; a fencing constraint may still prevent a promotion", "rsc", m.op.Resource, "err", err)
 	}
-}
-
-// score returns the promotion score, which the worst volume determines.
-func (m mirror) score(s State) int {
-	yieldToPrimary, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary"))
-	switch {
-	case yieldToPrimary && s.peerPromoted(), s.promotionBlocker() != nil:
-		return 0
-	case s.Current() && (s.Promoted() || !s.peerUnknown()):
-		return m.scores[scoreUpToDate]
-	case s.Current():
-		return m.scores[scorePeerUnknown]
-	case s.each(Volume.reachesUpToDateData):
-		return m.scores[scorePeerUpToDate]
-	}
-	return m.scores[scoreConsistent]
 }
 
 func sleepBriefly(ctx context.Context) bool { return retry.Sleep(ctx, pollInterval) }

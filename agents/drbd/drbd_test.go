@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,11 @@ type fake struct {
 	score int
 	whole int
 	delay time.Duration
+
+	attributes map[string]map[string]string // by node; the fake is a, and its peer b
+	rollback   uint64
+	leftBehind bool
+	timeout    time.Duration // of an operation
 }
 
 // The states, as DRBD 8.4 and 9 print them.
@@ -42,7 +48,8 @@ echo "${0##*/} $*" >> calls
 case "${0##*/} $1" in
 "drbdsetup events2") cat state; [ "$2" = --now ] && exit; until [ -e news ]; do sleep 0.01; done; cat news; exec sleep 60 ;;
 "drbdsetup primary") if [ -s refusals ]; then sed -i 1d refusals; echo "State change failed: (-1) Multiple primaries not allowed by config" >&2; exit 11; fi
-	sed -i '1s/role:Secondary/role:Primary/' state ;;
+	sed -i '1s/role:Secondary/role:Primary/' state; [ "$3" != --force ] || sed -i 's/ disk:Outdated/ disk:UpToDate/' state ;;
+"drbdadm get-gi") cat gi ;;
 "drbdsetup secondary") if [ -s refusals ]; then sed -i 1d refusals; echo "State change failed: (-12) Device is held open by someone" >&2; exit 11; fi
 	sed -i '1s/role:Primary/role:Secondary/' state ;;
 "drbdsetup show") [ ! -e shown ] || cat shown ;;
@@ -54,7 +61,7 @@ esac
 
 func newFake(t *testing.T, state string) *fake {
 	t.Helper()
-	f := &fake{T: t, dir: t.TempDir()}
+	f := &fake{T: t, dir: t.TempDir(), attributes: map[string]map[string]string{"a": {}, "b": {}}, timeout: time.Minute}
 	f.write("state", state)
 	f.write("up", together)
 	f.write("version", "version: 8.4.11 (api:1/proto:86-101)\n")
@@ -65,8 +72,16 @@ func newFake(t *testing.T, state string) *fake {
 		Tools: Tools{Setup: filepath.Join(f.dir, "drbdsetup"), Adm: filepath.Join(f.dir, "drbdadm"), Kernel: filepath.Join(f.dir, "version"), root: f.dir},
 		Score: func(_ context.Context, _ resources.Op, score int, delay time.Duration) error {
 			f.score, f.delay = score, delay
+			f.attributes["a"]["master-disk"] = strconv.Itoa(score)
 			return nil
 		},
+		Attributes: func(context.Context, resources.Op) (map[string]map[string]string, error) { return f.attributes, nil },
+		Attribute: func(_ context.Context, _ resources.Op, name, value string, _ time.Duration) error {
+			f.attributes["a"][name] = value
+			return nil
+		},
+		Rollback:   func() uint64 { return f.rollback },
+		LeftBehind: func() (time.Time, bool) { return time.Now().AddDate(100, 0, 0), f.leftBehind },
 		Whole: func(context.Context, resources.Op, string) error {
 			f.whole++
 			return nil
@@ -111,7 +126,7 @@ func (f *fake) execute(action resources.Action, params []string) resources.Resul
 		name, value, _ := strings.Cut(p, "=")
 		op.Params[name] = value
 	}
-	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(f.Context(), f.timeout)
 	defer cancel()
 	return f.agent.Execute(ctx, op)
 }
@@ -185,9 +200,9 @@ func TestOldDataIsNotPromoted(t *testing.T) {
 			}
 		})
 	}
-	f := newFake(t, together)
+	f := newFake(t, lost)
 	f.write("refusals", "1\n")
-	f.does("promote", resources.ErrGeneric) // the kernel's refusal stands
+	f.does("promote", resources.ErrGeneric) // the handler's refusal stands
 	if calls := f.calls(); strings.Contains(calls, "--force") || strings.Contains(calls, "overwrite") || strings.Count(calls, "primary") != 1 {
 		t.Errorf("calls: %s", calls)
 	}
@@ -202,6 +217,13 @@ func TestPromoteWaitsForTheOtherSide(t *testing.T) {
 	f = newFake(t, state)
 	f.write("refusals", "1\n2\n")
 	f.does("promote", resources.ErrGeneric, "fail_promote_early_if_peer_primary=true")
+}
+
+// DRBD 9 refuses while a program on the peer has the device open.
+func TestPromoteWaitsForAReader(t *testing.T) {
+	f := newFake(t, together)
+	f.write("refusals", "1\n2\n")
+	f.does("promote", resources.OK)
 }
 
 // What was unmounted a moment ago may still be held open.
@@ -242,16 +264,16 @@ func TestScores(t *testing.T) {
 }
 
 // The score of a side that has just lost the other waits, so that the cluster can promote it in peace;
-// at a start nothing is known of it yet, and old data loses its score at once.
+// at a start nothing is known of it yet, old data loses its score at once, and a higher score never waits.
 func TestScoresThatWait(t *testing.T) {
-	lost := with("disk:UpToDate resync", "disk:DUnknown resync", "connection:Connected role:Secondary", "connection:Connecting role:Unknown", "Established", "Off")
 	f := newFake(t, lost)
 	f.write("up", lost)
 	for _, c := range []struct {
 		action resources.Action
 		state  string
 		waits  bool
-	}{{"start", lost, false}, {"monitor", lost, true}, {"monitor", together, false}, {"promote", lost, false},
+	}{{"start", lost, false}, {"monitor", together, false}, {"monitor", lost, true},
+		{"monitor", strings.ReplaceAll(lost, " disk:UpToDate", " disk:Consistent"), false}, {"monitor", lost, false}, {"promote", lost, false},
 		{"monitor", strings.ReplaceAll(lost, " disk:UpToDate", " disk:Outdated"), false}, {"stop", together, true}} {
 		f.write("state", c.state)
 		f.runs(c.action, resources.OK)

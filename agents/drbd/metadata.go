@@ -6,12 +6,13 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "drbd", Version: "1.0", API: "1.1",
 	Short: "Manages a replicated DRBD device as a promotable clone",
-	Long: "Brings up a DRBD resource on both nodes and makes one node primary. Run the agent as a promotable clone. The agent never forces a promotion, so a node whose data may be outdated stays secondary. " +
+	Long: "Brings up a DRBD resource on both nodes and makes one node primary. Run the agent as a promotable clone. A node whose data may be outdated stays secondary, until you run \"crm cluster mirror accept-loss\". " +
 		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use Systole's drbd-fence-peer program as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
 		"A node gets no promotion score if it lacks DRBD quorum or its I/O is suspended. If such a node is already promoted, its monitor operation fails. However, I/O that is suspended by fencing or by \"drbdadm suspend-io\" neither removes the score nor fails the monitor. " +
 		"A recurring monitor reports the resource as degraded if the mirror is disconnected, syncing or without a disk, " +
 		"if its settings can lose acknowledged writes, or if its resource file would fail the next start. " +
+		"The disks are compared once a month, and at once if one returns without a clean stop; that needs DRBD's option verify-alg. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "DRBD resource",
@@ -19,7 +20,7 @@ var Metadata = resources.Metadata{
 		{Name: "drbdconf", Type: resources.ParamString, Default: "/etc/drbd.conf", Short: "DRBD configuration file",
 			Long: "The configuration file that the DRBD utilities read."},
 		{Name: "adjust_master_score", Type: resources.ParamString, Default: "0 10 1000 10000", Short: "Promotion scores",
-			Long: "Four promotion scores, each at least as high as the one before. The first score applies if the local data is consistent but may be outdated. The second applies if only the peer is up to date. The third applies if this node is up to date but cannot see the peer. The fourth applies if this node is up to date and either sees the peer or is promoted. A score of 0 prevents promotion."},
+			Long: "Four promotion scores, each at least as high as the one before. The first score applies if the local data is consistent but may be outdated. The second applies if only the peer is up to date. The third applies if this node is up to date but cannot see the peer. The fourth applies if this node is up to date and either sees the peer or is promoted. A score of 0 prevents promotion. While a disk that has returned without a clean stop is being compared, the primary has the score INFINITY."},
 		{Name: "wfc_timeout", Type: resources.ParamString, Default: "5", Short: "How long to wait for the peer when starting, in seconds",
 			Long: "The start operation waits this long for the peer to connect, and then succeeds even without the peer. If the value is empty, the operation does not wait."},
 		{Name: "stop_outdates_secondary", Type: resources.ParamBoolean, Default: "false", Short: "Mark the data as outdated when stopping",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -18,6 +19,8 @@ type State struct {
 	Volumes   []Volume
 	Peers     []string // roles of the other sides; Unknown without a connection
 	Alone     bool     // a connection is StandAlone: down, and not retried
+	// Size is that of the largest volume, and OutOfSync how much DRBD knows to differ between the disks, both in KiB.
+	Size, OutOfSync int64
 }
 
 // Volume is one device of a resource.
@@ -39,12 +42,13 @@ const (
 	secondary  = "Secondary"
 	upToDate   = "UpToDate"
 	consistent = "Consistent"
+	outdated   = "Outdated"
 	unknown    = "DUnknown"
 	off        = "Off"
 )
 
 // stale lists the disk states other than UpToDate. In these states, a volume relies on a peer's data.
-var stale = []string{consistent, "Outdated", "Inconsistent", "Diskless", "Attaching", "Negotiating", "Detaching", "Failed"}
+var stale = []string{consistent, outdated, "Inconsistent", "Diskless", "Attaching", "Negotiating", "Detaching", "Failed"}
 
 // Promoted reports whether any volume of this side is primary.
 func (s State) Promoted() bool { return s.Role == primary }
@@ -55,8 +59,38 @@ func (s State) Current() bool { return s.each(func(v Volume) bool { return v.Dis
 // Whole reports whether the mirror is fully in sync: all nodes with disks are connected and UpToDate.
 func (s State) Whole() bool {
 	return s.Current() && s.each(func(v Volume) bool {
-		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c != Copy{upToDate, "Established"} })
+		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return !c.inSync() })
 	})
+}
+
+func (c Copy) inSync() bool {
+	return c.Disk == upToDate && (c.Replication == "Established" || c.verifying())
+}
+
+func (c Copy) verifying() bool { return c.Replication == "VerifyS" || c.Replication == "VerifyT" }
+
+// Verifying reports whether DRBD is comparing the disks. It goes on replicating meanwhile.
+func (s State) Verifying() bool {
+	return slices.ContainsFunc(s.Volumes, func(v Volume) bool { return slices.ContainsFunc(v.Copies, Copy.verifying) })
+}
+
+// intact reports whether every local disk has a complete version of the data, even if an old one.
+func (s State) intact() bool {
+	return s.each(func(v Volume) bool { return v.Disk == upToDate || v.Disk == consistent || v.Disk == outdated })
+}
+
+// besideCurrentPeer reports whether every volume is connected to a copy that is up to date.
+func (s State) besideCurrentPeer() bool {
+	return s.each(func(v Volume) bool { return v.hasCopy(upToDate) })
+}
+
+// outdated returns the state after "drbdadm outdate".
+func (s State) outdated() State {
+	s.Volumes = slices.Clone(s.Volumes)
+	for i := range s.Volumes {
+		s.Volumes[i].Disk = outdated
+	}
+	return s
 }
 
 // Connected reports whether this side is in contact with all others, whatever the state of their data.
@@ -83,6 +117,11 @@ func (s State) each(is func(Volume) bool) bool {
 func (v Volume) hasCopy(disk string) bool {
 	return slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Disk == disk })
 }
+
+// lostDisk reports whether the volume lacks a disk that it is meant to have.
+func (v Volume) lostDisk() bool { return !v.Client && detached(v.Disk) }
+
+func detached(disk string) bool { return disk == "Diskless" || disk == "Failed" || disk == "Detaching" }
 
 // reachesUpToDateData reports whether the volume is up to date, or can use a connected copy that is.
 func (v Volume) reachesUpToDateData() bool {
@@ -122,6 +161,12 @@ func (s State) primaryFault() error {
 	return s.promotionBlocker()
 }
 
+// number returns the value of a statistic, or 0 if DRBD has not printed it.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
 // parse reads what `drbdsetup events2 --now` prints, with DRBD 8.4 and 9 alike: a line for each
 // object, `exists KIND key:value …`.
 func parse(out string) (s State, err error) {
@@ -148,6 +193,7 @@ func parse(out string) (s State, err error) {
 				s.Suspended = strings.Split(why, ",")
 			}
 		case "device":
+			s.Size = max(s.Size, number(has["size"]))
 			numbers = append(numbers, has["volume"])
 			s.Volumes = append(s.Volumes, Volume{Minor: has["minor"], Disk: has["disk"], Client: has["client"] == "yes",
 				Quorum: cmp.Or(has["quorum"], "yes") == "yes"})
@@ -155,6 +201,7 @@ func parse(out string) (s State, err error) {
 			s.Peers = append(s.Peers, has["role"])
 			s.Alone = s.Alone || has["connection"] == "StandAlone"
 		case "peer-device":
+			s.OutOfSync += number(has["out-of-sync"])
 			if has["peer-client"] != "yes" {
 				copies[has["volume"]] = append(copies[has["volume"]], Copy{has["peer-disk"], has["replication"]})
 			}

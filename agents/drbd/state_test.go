@@ -3,6 +3,7 @@ package drbd
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"systole/resources"
 )
@@ -44,6 +45,9 @@ func TestEveryVolumeChangesItsRole(t *testing.T) {
 			f.write("role7", strings.Fields(c.roles)[0])
 			f.write("role8", strings.Fields(c.roles)[1])
 			f.write(c.file, "")
+			if c.file == "busy8" { // the refusal lasts, and is retried until the timeout
+				f.timeout = 3 * time.Second
+			}
 			f.does(c.action, c.code)
 			f.does("monitor", c.monitor)
 		})

@@ -69,14 +69,19 @@ func (s State) writesToPeer() bool {
 
 func (m mirror) peerDead(ctx context.Context) bool { return m.onlyInstance(ctx) && m.peerSilent(ctx) }
 
-func (m mirror) resetConnection(ctx context.Context) {
-	disconnectErr := m.adm(ctx, "disconnect", "--force", m.name)
+func (m mirror) resetConnection(ctx context.Context) { m.reconnect(ctx, "--force") }
+
+// reconnect ends the connection and offers a new one. It reports whether both have worked.
+func (m mirror) reconnect(ctx context.Context, options ...string) bool {
+	disconnectErr := m.adm(ctx, slices.Concat([]string{"disconnect"}, options, []string{m.name})...)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectTimeout)
 	defer cancel()
 	connectErr := m.adm(ctx, "connect", m.name) // so that the peer can reconnect when it returns
-	if err := errors.Join(disconnectErr, connectErr); err != nil {
-		m.cfg.Log.Warn("cannot reset the DRBD connection to a peer that is off", "rsc", m.op.Resource, "err", err)
+	err := errors.Join(disconnectErr, connectErr)
+	if err != nil {
+		m.cfg.Log.Warn("cannot reset the DRBD connection", "rsc", m.op.Resource, "err", err)
 	}
+	return err == nil
 }
 
 // onlyInstance reports whether the cluster has proof that the resource runs on no other node.

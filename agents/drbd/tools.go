@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +24,7 @@ type Tools struct {
 	// Kernel is the file with the version of the kernel module, /proc/drbd.
 	Kernel string
 	conf   string // the configuration file, if it is not the default
-	root   string // a prefix for the paths in helper.go, for tests
+	root   string // a prefix for the system's paths, for tests
 }
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
@@ -34,7 +35,7 @@ func (t Tools) State(ctx context.Context, resource string) (State, error) {
 	if _, err := t.version(); errors.Is(err, fs.ErrNotExist) {
 		return State{}, nil
 	}
-	out, err := run(ctx, t.Setup, "events2", "--now", resource)
+	out, err := run(ctx, t.Setup, "events2", "--now", "--statistics", resource)
 	if err != nil {
 		return State{}, err
 	}
@@ -91,17 +92,17 @@ func (t Tools) settings(ctx context.Context, resource string) (settings, error) 
 	return parseSettings(out), err
 }
 
-// setRole changes the role of all volumes. It never forces that, so a side with outdated data is not promoted.
-func (t Tools) setRole(ctx context.Context, to, resource string, s State) (refused error) {
+// setRole changes the role of all volumes. Without the option --force, a side with outdated data is not promoted.
+func (t Tools) setRole(ctx context.Context, to, resource string, s State, options ...string) (refused error) {
 	if !t.rolePerVolume() {
-		_, err := run(ctx, t.Setup, strings.ToLower(to), resource)
+		_, err := run(ctx, t.Setup, append([]string{strings.ToLower(to), resource}, options...)...)
 		return err
 	}
 	for _, v := range s.Volumes {
 		if v.Role == to {
 			continue
 		}
-		_, err := run(ctx, t.Setup, strings.ToLower(to), v.Minor)
+		_, err := run(ctx, t.Setup, append([]string{strings.ToLower(to), v.Minor}, options...)...)
 		refused = cmp.Or(refused, err)
 		if refused != nil && to == primary { // a demotion, in contrast, goes on with the other volumes
 			break
@@ -129,6 +130,9 @@ func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, er
 	return d, nil
 }
 
+// secretOption is the shared secret in a failed command, which drbdadm quotes. The secret may have spaces.
+var secretOption = regexp.MustCompile(`--shared-secret=.*`)
+
 func run(ctx context.Context, path string, args ...string) (string, error) {
 	exit, err := process.Run(ctx, process.Command{Path: path, Args: args, Env: environment})
 	switch {
@@ -142,6 +146,7 @@ func run(ctx context.Context, path string, args ...string) (string, error) {
 		if slices.Contains(args, "dump") || slices.Contains(args, "show") {
 			exit.Stdout = nil // it has the shared secret
 		}
+		exit.Stderr = secretOption.ReplaceAll(exit.Stderr, nil)
 		return "", fmt.Errorf("%s %s: exit %d: %s", path, strings.Join(args, " "), exit.Code, exit.Text())
 	}
 	return string(exit.Stdout), nil

@@ -26,14 +26,15 @@ const manual = "/usr/share/doc/systole/docs/service.md"
 const reviewTimeout = 10 * time.Second
 
 // warning returns the most serious warning, or nil. A probe reports only suspended I/O, since its result stays on record.
-func (m mirror) warning(ctx context.Context, s State) error {
+// stalled is why the disks cannot be compared, or nil.
+func (m mirror) warning(ctx context.Context, s State, stalled error) error {
 	if s.Promoted() && slices.Contains(s.Suspended, "user") {
 		return ocferr.NeedsAdminf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
 	}
 	if m.op.IsProbe() {
 		return nil
 	}
-	if fault := s.fault(m.name); fault != nil {
+	if fault := cmp.Or(m.leftBehindWarning(s), s.fault(m.name), m.trustWarning(stalled)); fault != nil {
 		return fault
 	}
 	limit := min(reviewTimeout, retry.TimeLeft(ctx)/2)
@@ -46,9 +47,18 @@ func (m mirror) warning(ctx context.Context, s State) error {
 	return warning
 }
 
+// leftBehindWarning says how to go on with a disk that may lack its peer's last writes, while that peer is out of reach.
+func (m mirror) leftBehindWarning(s State) error {
+	isBarred := !s.Current() || m.record.Trust == rolledBack
+	if !isBarred || !s.intact() || s.Promoted() || s.Alone || s.besideCurrentPeer() || m.record.Apart.IsZero() {
+		return nil
+	}
+	return fmt.Errorf(`the mirror %s, whose local disk is %s, may lack what its peer has written since %s; bring the peer back, `+
+		`or, if it is gone for good, run "crm cluster mirror accept-loss %[1]s"`, m.name, s.Disks(), m.record.Apart.Format("2006-01-02 15:04:05 MST"))
+}
+
 // fault returns why the data is not on all disks, or why this side could not be promoted; nil if all is well.
 func (s State) fault(name string) error {
-	detached := func(disk string) bool { return disk == "Diskless" || disk == "Failed" || disk == "Detaching" }
 	var own, peers, links []string
 	for _, v := range s.Volumes {
 		if !v.Client {

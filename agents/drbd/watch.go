@@ -21,7 +21,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 			<-ctx.Done()
 		}
 	}()
-	m, err := a.read(op)
+	m, err := a.read(ctx, op)
 	if err != nil {
 		return false
 	}
@@ -46,6 +46,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 		return false
 	}
 	if s.Up {
+		m.reviseTrust(s) // only for the score; the monitor saves it
 		m.updateScore(ctx, s)
 	}
 	if s.Promoted() {

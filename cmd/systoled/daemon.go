@@ -359,7 +359,7 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addresses, Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
-		Visitors: d.visitors(late).Send, Runs: late.runs,
+		Visitors: d.visitors(late).Send, Runs: late.runs, Rollback: late.rollback, LeftBehind: late.leftBehind,
 		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir), StartsAfter: late.unitsBefore(d.id.Node)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{

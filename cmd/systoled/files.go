@@ -56,6 +56,20 @@ func (l *lateNode) manages(instance string) bool {
 	return n != nil && n.Manages(instance)
 }
 
+func (l *lateNode) rollback() uint64 {
+	if n := l.node.Load(); n != nil {
+		return n.Rollback()
+	}
+	return 0
+}
+
+func (l *lateNode) leftBehind() (since time.Time, may bool) {
+	if n := l.node.Load(); n != nil {
+		return n.LeftBehind()
+	}
+	return time.Time{}, false
+}
+
 // status returns the cluster's status, which is empty while there is no node.
 func (l *lateNode) status() *status.Status {
 	if n := l.node.Load(); n != nil {

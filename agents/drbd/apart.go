@@ -1,0 +1,62 @@
+package drbd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/resources"
+)
+
+// This file keeps a standby that its peer has left behind from being promoted, until an administrator accepts the loss.
+
+// noteApart records that the disks may differ since a time, unless an earlier one is known.
+func (m mirror) noteApart(since time.Time) {
+	if r := m.record; r.Apart.IsZero() || since.Before(r.Apart) {
+		r.Apart = since.UTC().Truncate(time.Second)
+	}
+}
+
+// followConnection records since when the mirror is apart, and whether the peer may be writing meanwhile.
+func (m mirror) followConnection(ctx context.Context, s State) {
+	r := m.record
+	if s.Connected() || s.Promoted() {
+		r.Follows = s.peerPromoted()
+	}
+	switch {
+	case s.Whole():
+		r.noteInSync()
+	case r.Apart.IsZero() && !s.Connected():
+		unnoticed, _ := m.Notice(ctx, m.name) // the last monitor may have seen a connection that was already dead
+		m.noteApart(r.lastSeen.Add(-unnoticed))
+	}
+}
+
+// outdateIfLeftBehind outdates a disk whose peer may have gone on writing. It reports whether it has done so.
+func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
+	if !m.record.Follows || !s.peerUnknown() || !s.Current() {
+		return false
+	}
+	since, leftBehind := m.cfg.LeftBehind()
+	if !leftBehind {
+		return false
+	}
+	live, _ := m.settings(ctx, m.name)
+	if peerWaits := slices.Contains(live.values("fencing"), "resource-and-stonith"); peerWaits {
+		return false
+	}
+	if err := m.adm(ctx, "outdate", m.name); err != nil {
+		m.cfg.Log.Warn("cannot outdate the mirror's disk", "rsc", m.op.Resource, "err", err)
+		return false
+	}
+	m.cfg.Log.Warn("the mirror's disk is now outdated, because its peer may have gone on writing", "rsc", m.op.Resource)
+	m.noteApart(since)
+	m.record.Follows = false // an administrator who forces a promotion must not be overruled
+	return true
+}
+
+// lossAccepted reports whether an administrator wants this disk promoted, although it may lack its peer's last writes.
+func (m mirror) lossAccepted(s State) bool {
+	mayBeForced := s.intact() && !s.Promoted() && !s.besideCurrentPeer() && !m.record.Apart.IsZero()
+	return mayBeForced && m.ownAttribute(resources.MirrorLossAccepted.Attribute(m.name)) == timeText(m.record.Apart)
+}

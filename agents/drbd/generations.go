@@ -1,0 +1,56 @@
+package drbd
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// This file reads DRBD's generation identifiers, which name the version of the data on a disk.
+
+// generations is what "drbdadm get-gi" prints: a line for each volume, with fields between colons.
+type generations string
+
+// The fields that DRBD 8 and 9 have in common. The first four are UUIDs, and the others are flags.
+const (
+	currentField    = 0
+	bitmapField     = 1 // not zero if this side has writes that its peer lacks
+	wasPrimaryField = 6
+)
+
+// markInconsistent is the argument of "drbdadm set-gi" that clears the flag "consistent", and keeps all other fields.
+const markInconsistent = "::::0"
+
+func (m mirror) generations(ctx context.Context) (generations, error) {
+	out, err := m.admOutput(ctx, "get-gi", m.name)
+	return generations(strings.TrimSpace(out)), err
+}
+
+// each reports whether there are volumes, and the fields of each satisfy the predicate.
+func (g generations) each(is func(fields []string) bool) bool {
+	lines := strings.Fields(string(g))
+	return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {
+		fields := strings.Split(line, ":")
+		return len(fields) <= wasPrimaryField || !is(fields)
+	})
+}
+
+// neverWroteAlone reports whether the peer has every write that this side has acknowledged.
+func (g generations) neverWroteAlone() bool {
+	return g.each(func(fields []string) bool { return strings.Trim(fields[bitmapField], "0") == "" })
+}
+
+// crashedAsPrimary reports whether a disk that is down was never demoted.
+func (g generations) crashedAsPrimary() bool {
+	return g.each(func(fields []string) bool { return fields[wasPrimaryField] == "1" })
+}
+
+// precedes reports whether g is an earlier state of the disk that later has.
+func (g generations) precedes(later generations) bool {
+	return g != later && g.each(func(fields []string) bool {
+		const significant = 15 // the last digit of a UUID changes with the role
+		current := fields[currentField]
+		isBlank := len(strings.TrimLeft(current, "0")) <= 1
+		return len(current) > significant && !isBlank && strings.Contains(string(later), current[:significant])
+	})
+}

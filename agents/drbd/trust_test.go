@@ -1,0 +1,293 @@
+package drbd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/resources"
+)
+
+// Generation identifiers, as DRBD 8.4 prints them.
+const (
+	giConnected  = "029D02695A77B2BE:0000000000000000:0000000000000000:0000000000000000:1:1:0:1:0:0:0"
+	giStopped    = "029D02695A77B2BE:0000000000000000:0000000000000000:0000000000000000:1:0:0:0:0:0:0"
+	giResynced   = "99761B42C25863A8:0000000000000000:029E02695A77B2BE:029D02695A77B2BF:1:1:0:1:0:0:0"
+	giPrimary    = "029D02695A77B2BF:0000000000000000:0000000000000000:0000000000000000:1:1:1:1:0:0:0"
+	giWroteAlone = "99761B42C25863A9:029D02695A77B2BF:0000000000000000:0000000000000000:1:1:1:0:0:1:0"
+	giBlank      = "0000000000000004:0000000000000000:0000000000000000:0000000000000000:0:0:0:0:0:0:0"
+)
+
+var (
+	// standby is a secondary of 1.5 GiB beside its primary.
+	standby = with("Connected role:Secondary", "Connected role:Primary", "minor:7 disk:UpToDate", "minor:7 disk:UpToDate size:1572864", "suspended:no\nexists -", "suspended:no out-of-sync:0\nexists -")
+	lost    = with("disk:UpToDate resync", "disk:DUnknown resync", "connection:Connected role:Secondary", "connection:Connecting role:Unknown", "Established", "Off")
+)
+
+// newStandby returns a node that the agent has seen running beside its primary.
+func newStandby(t *testing.T) *fake {
+	f := newFake(t, standby)
+	f.write("up", standby)
+	f.write("gi", giConnected)
+	f.write("shown", "net { verify-alg crc32c; ping-int 1; } disk { fencing resource-only; }")
+	f.attributes["b"]["master-disk"] = "10000"
+	f.does("monitor", resources.OK)
+	return f
+}
+
+// crashTo has the node come back with a disk that has these generation identifiers.
+func (f *fake) crashTo(gi string) {
+	f.write("state", down)
+	f.write("gi", gi)
+	f.write("calls", "")
+	f.attributes["a"] = map[string]string{}
+	f.does("start", resources.OK)
+}
+
+// called reports whether a command has run since the last look.
+func (f *fake) called(command string) bool {
+	defer f.write("calls", "")
+	return strings.Contains(f.calls(), command)
+}
+
+func (f *fake) expectCall(command string) {
+	f.Helper()
+	if calls := f.calls(); !f.called(command) {
+		f.Fatalf("no %q in:\n%s", command, calls)
+	}
+}
+
+func (f *fake) unverified() bool { return f.attributes["a"]["drbd-r0-unverified"] != "" }
+
+func TestCleanStopNeedsNoComparison(t *testing.T) {
+	f := newStandby(t)
+	f.write("gi", giStopped)
+	f.does("stop", resources.OK)
+	f.crashTo(giStopped)
+	f.does("monitor", resources.OK)
+	if f.unverified() || f.called("verify") {
+		t.Error("the disk is compared")
+	}
+}
+
+func TestCrashedDiskIsComparedAndRepaired(t *testing.T) {
+	f := newStandby(t)
+	f.crashTo(giConnected)
+	if !f.unverified() || f.score != -1 {
+		t.Errorf("before its peer holds off moves: unverified %t, score %d", f.unverified(), f.score)
+	}
+	f.attributes["b"]["master-disk"] = "1000000"
+	f.does("monitor", resources.Degraded)
+	f.expectCall("--start=0 --stop=2097152 verify r0")
+	if f.score != 10000 {
+		t.Errorf("a failover must go on, but the score is %d", f.score)
+	}
+
+	f.write("gi", giResynced) // the connection broke, and has ended the slice early
+	f.does("monitor", resources.Degraded)
+	f.expectCall("--start=0 --stop=2097152 verify r0")
+	f.write("state", strings.Replace(standby, "Established", "VerifyS", 1))
+	if f.does("monitor", resources.Degraded); f.called("verify") {
+		t.Error("a second slice was started during the first")
+	}
+	f.write("state", strings.Replace(standby, "out-of-sync:0", "out-of-sync:8", 1))
+	f.does("monitor", resources.Degraded)
+	f.expectCall("--start=2097152 --stop=4194304 verify r0")
+	f.does("monitor", resources.Degraded)
+	f.expectCall("drbdadm disconnect r0\ndrbdadm connect r0")
+	f.write("state", standby)
+	f.does("monitor", resources.OK)
+	if f.unverified() || f.attributes["a"]["drbd-r0-equal"] == "" {
+		t.Errorf("after the repair: %v", f.attributes["a"])
+	}
+}
+
+func TestLargeDifferencesEndTheComparison(t *testing.T) {
+	f := newStandby(t)
+	f.crashTo(giConnected)
+	f.does("monitor", resources.Degraded)
+	f.write("state", strings.Replace(standby, "out-of-sync:0", "out-of-sync:80000", 1))
+	f.runs("monitor", resources.OK)
+	f.expectCall("invalidate r0")
+}
+
+func TestComparisonNeedsAChecksum(t *testing.T) {
+	f := newStandby(t)
+	f.write("shown", `net { verify-alg ""; }`)
+	f.crashTo(giConnected)
+	if r := f.does("monitor", resources.Degraded); !r.NeedsPerson || !strings.Contains(r.Reason, "crm cluster mirror protect r0") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestOtherWaysToLoseTrust(t *testing.T) {
+	for name, meddle := range map[string]func(*fake){
+		"detached": func(f *fake) {
+			f.write("state", strings.Replace(standby, " disk:UpToDate", " disk:Diskless", 1))
+			f.does("monitor", resources.Degraded)
+		},
+		"taken down by hand": func(f *fake) {
+			f.write("state", down)
+			f.does("monitor", resources.NotRunning)
+		},
+		"record damaged": func(f *fake) { f.write("var/lib/drbd/systole-r0.json", "{") },
+	} {
+		f := newStandby(t)
+		meddle(f)
+		f.write("state", standby)
+		if f.does("monitor", resources.Degraded); !f.unverified() {
+			t.Errorf("%s: the disk is trusted", name)
+		}
+	}
+}
+
+func TestRolledBackDiskIsCopied(t *testing.T) {
+	for name, rollBack := range map[string]func(*fake){
+		"the data disk": func(f *fake) {
+			f.write("gi", giResynced)
+			f.does("stop", resources.OK)
+		},
+		"the machine": func(f *fake) { f.rollback = 7 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newStandby(t)
+			rollBack(f)
+			f.write("up", lost)
+			f.crashTo(giConnected)
+			f.expectCall("drbdadm outdate r0\ndrbdadm adjust r0")
+			f.does("monitor", resources.Degraded)
+			f.does("promote", resources.ErrGeneric)
+			if f.score != -1 || f.called("invalidate") {
+				t.Errorf("without its peer, it must neither be offered (score %d) nor destroyed", f.score)
+			}
+			f.write("state", standby)
+			f.runs("monitor", resources.OK)
+			f.expectCall("invalidate r0")
+			if f.does("monitor", resources.OK); f.called("invalidate") {
+				t.Error("it is copied again")
+			}
+		})
+	}
+}
+
+func TestCrashedPrimaryYieldsOnlyToAPeerThatHasEverything(t *testing.T) {
+	for name, c := range map[string]struct {
+		gi     string
+		peer   map[string]string
+		yields bool
+	}{
+		"the peer stayed up":     {giPrimary, map[string]string{"master-disk": "1000"}, true},
+		"it wrote alone":         {giWroteAlone, map[string]string{"master-disk": "1000"}, false},
+		"the peer crashed too":   {giPrimary, nil, false},
+		"the peer is unverified": {giPrimary, map[string]string{"master-disk": "1000", "drbd-r0-unverified": "true"}, false},
+		"it was the standby":     {giConnected, map[string]string{"master-disk": "10000"}, false},
+	} {
+		f := newStandby(t)
+		f.attributes["b"] = c.peer
+		f.crashTo(c.gi)
+		if yields := f.called("::::0 set-gi r0\ndrbdadm adjust r0"); yields != c.yields {
+			t.Errorf("%s: yields %t", name, yields)
+		}
+	}
+}
+
+func TestUnverifiedDiskIsPromotedWithItsPeersData(t *testing.T) {
+	for state, invalidates := range map[string]bool{together: true, lost: false} {
+		f := newStandby(t)
+		f.crashTo(giConnected)
+		f.write("state", state)
+		f.does("promote", resources.OK)
+		if f.called("invalidate r0") != invalidates {
+			t.Errorf("want invalidation %t in\n%s", invalidates, state)
+		}
+	}
+}
+
+func TestPrimaryHoldsOffMoves(t *testing.T) {
+	f := newFake(t, with("name:r0 role:Secondary", "name:r0 role:Primary"))
+	for value, want := range map[string]int{"true": infinity, "": 10000} {
+		f.attributes["b"]["drbd-r0-unverified"] = value
+		if f.does("monitor", resources.RunningPromoted); f.score != want {
+			t.Errorf("score %d, want %d", f.score, want)
+		}
+	}
+}
+
+func TestMonthlyComparisonIsSlowAndSilent(t *testing.T) {
+	f := newStandby(t)
+	f.write("var/lib/drbd/systole-r0.json", `{"trust":"trusted","boot":"unknown","due":"2001-01-01T00:00:00Z"}`)
+	f.attributes["b"]["drbd-r0-equal"] = timeText(time.Now().Add(-time.Hour))
+	if f.does("monitor", resources.OK); f.called("verify") {
+		t.Error("the peer has just compared the disks")
+	}
+	f.attributes["b"]["drbd-r0-equal"] = timeText(time.Now().Add(-comparisonEvery - time.Hour))
+	f.does("monitor", resources.OK)
+	f.expectCall("--start=0 --stop=524288 verify r0")
+	if f.does("monitor", resources.OK); f.called("verify") || f.unverified() {
+		t.Error("the next slice follows at once, or the disk is distrusted")
+	}
+}
+
+func TestStandbyThatIsLeftBehind(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, fencing       string
+		leftBehind, outdating bool
+	}{
+		"cut off":              {standby, "resource-only", true, true},
+		"the peer lost power":  {standby, "resource-only", false, false},
+		"the peer's I/O waits": {standby, "resource-and-stonith", true, false},
+		"nobody was primary":   {together, "resource-only", true, false},
+	} {
+		f := newFake(t, c.before)
+		f.write("shown", "disk { fencing "+c.fencing+"; }")
+		f.runs("monitor", resources.OK)
+		f.leftBehind = c.leftBehind
+		f.write("state", lost)
+		f.does("monitor", resources.Degraded)
+		if f.called("outdate r0") != c.outdating || (f.score == -1) != c.outdating || f.attributes["a"]["drbd-r0-apart"] == "" {
+			t.Errorf("%s: want outdating %t; score %d, attributes %v", name, c.outdating, f.score, f.attributes["a"])
+		}
+	}
+}
+
+func TestAcceptedLoss(t *testing.T) {
+	f := newStandby(t)
+	lastSeen := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+	if err := os.Chtimes(filepath.Join(f.dir, "var/lib/drbd/systole-r0.json"), lastSeen, lastSeen); err != nil {
+		t.Fatal(err)
+	}
+	f.write("state", strings.Replace(lost, " disk:UpToDate", " disk:Outdated", 1))
+	if r := f.does("monitor", resources.Degraded); !strings.Contains(r.Reason, "since 2030-01-02 03:04:03 UTC") {
+		t.Errorf("the warning must allow for DRBD's pings: %s", r.Reason)
+	}
+	f.attributes["a"]["drbd-r0-loss-accepted"] = "2029-01-01T00:00:00Z" // of an earlier break
+	f.does("promote", resources.ErrGeneric)
+	f.attributes["a"]["drbd-r0-loss-accepted"] = f.attributes["a"]["drbd-r0-apart"]
+	f.does("promote", resources.OK)
+	f.expectCall("drbdsetup primary 7 --force")
+}
+
+func TestSecretStaysOutOfErrors(t *testing.T) {
+	f := newFake(t, down)
+	f.write("drbdadm", "#!/bin/sh\necho \"Command 'drbdsetup connect r0 --shared-secret=hush hush' terminated with exit code 10\" >&2; exit 1")
+	if r := f.does("start", resources.ErrGeneric); strings.Contains(r.Reason+r.Output, "hush") || !strings.Contains(r.Reason, "connect r0") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func FuzzGenerations(f *testing.F) {
+	f.Add(giConnected, giResynced)
+	f.Add(giBlank, giStopped)
+	f.Fuzz(func(t *testing.T, one, other string) {
+		g := generations(one)
+		g.precedes(generations(other))
+		if g.precedes(g) || generations(giBlank).precedes(generations(other)) {
+			t.Error("a disk precedes itself, or a blank one passes for a snapshot")
+		}
+		if strings.Count(one, ":") < wasPrimaryField && (g.neverWroteAlone() || g.crashedAsPrimary()) {
+			t.Errorf("%q passes for evidence", one)
+		}
+	})
+}
