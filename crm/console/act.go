@@ -20,6 +20,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/problem"
+	"systole/crm/readiness"
 )
 
 // This file implements the console's buttons. Each action is a crm command that runs in the signed-in user's name, so
@@ -190,7 +191,7 @@ func (s *Server) dryRun(ctx context.Context, req checkedRequest) (string, error)
 	root := req.snapshot.cib.Root()
 	switch req.Do {
 	case confirm:
-		return "", nil
+		return takeoverNotes(req), nil
 	case "cleanup":
 		var out strings.Builder
 		err := preview.Write(&out, root, withoutFailures(root, req.Resource), time.Now())
@@ -213,12 +214,19 @@ func (s *Server) act(r *http.Request, sess *session) (any, error) {
 	}
 	var out string
 	if req.Do == confirm {
-		err = s.Daemon.ConfirmFence(r.Context(), req.Node)
+		if err = s.Daemon.ConfirmFence(r.Context(), req.Node); err == nil {
+			out = takeoverNotes(req)
+		}
 	} else {
 		out, err = s.crmWithWarnings(r.Context(), req.args...)
 	}
 	s.Log.Info("requested from the console", "user", sess.name, "command", req.command(), "err", err)
 	return Answer{req.command(), lines(out)}, err
+}
+
+// takeoverNotes says what a confirmation means for the data on mirrored disks.
+func takeoverNotes(req checkedRequest) string {
+	return strings.Join(readiness.Read(req.snapshot.cib.Root(), time.Now()).TakeoverNotes(req.Node), "\n")
 }
 
 // withoutFailures returns the CIB as it would be after a cleanup of a resource.

@@ -40,6 +40,7 @@ func Commands() []*shell.Command {
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target. " +
 				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone."},
 		fencingCommand(),
+		mirrorCommand(),
 		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.ByPosition(shell.Services, shell.Words()),
 			Short: "Test a failover: move a service to its standby, check it, and move it back",
 			Flags: clusterDrillFlags, Run: clusterDrill, Example: "crm cluster drill mail\ncrm cluster drill\ncrm cluster drill --fence",

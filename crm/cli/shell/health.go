@@ -41,6 +41,8 @@ type healthAnswer struct {
 	Conditions []forecast.Conditions `json:"conditions,omitempty"`
 	// Basis is a sentence that says whether Failover is based on the standby checks alone, or also on a drill.
 	Basis string `json:"basis,omitempty"`
+	// DisksEqual has, for each DRBD mirror whose disks have been compared, when they were last found equal.
+	DisksEqual map[string]time.Time `json:"disks_equal,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 
@@ -199,7 +201,7 @@ func byReason(findings []readiness.Finding) (lines []string) {
 	return lines
 }
 
-// describeFailover fills in a.captions and a.Basis. Basis stays empty for a CIB file, and if no service can fail over.
+// describeFailover fills in a.captions, a.DisksEqual and a.Basis. Basis stays empty for a CIB file, and if no service can fail over.
 func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	if len(a.Failover) == 0 {
 		return
@@ -215,6 +217,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	for _, v := range index.Services {
 		a.captions[v.Name] = v.Caption(ev)
 	}
+	a.DisksEqual = readiness.DisksEqual(s)
 	var canFailOver []string
 	for _, part := range (forecast.Forecast{Services: a.Failover}).With(forecast.Ready, forecast.Manual) {
 		canFailOver = append(canFailOver, part.Name)
@@ -283,6 +286,9 @@ func healthText(layout incident.Layout, a healthAnswer) string {
 	text += failoverTable(layout, a)
 	if a.Basis != "" {
 		text += "\n" + layout.Wrap("", a.Basis)
+	}
+	for _, mirror := range slices.Sorted(maps.Keys(a.DisksEqual)) {
+		text += layout.Wrap("", "The disks of the mirror "+mirror+" were last found equal at "+readiness.Moment(a.DisksEqual[mirror])+".")
 	}
 	if len(a.unchecked) > 0 {
 		text += layout.Fit("\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n")

@@ -422,10 +422,7 @@ func nodeClearstate(ctx context.Context, c *Call) error {
 		if !c.opts.force && !isYes(c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ")) {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
-		if st.Pair != nil { // stonith_admin also warns of the remaining risk
-			return c.runToolAndAwait(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
-		}
-		return c.runAndAwait(ctx, func() error { return source.WithExitCode(client.ConfirmFence(ctx, n.Name)) })
+		return c.runToolAndAwait(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name) // it also says what is at risk
 	}
 	return exit.Errorf(exit.NoSuch, "there is no node %q", c.Args[0])
 }

@@ -212,13 +212,13 @@ func (m mirror) takeHold(c *cib.CIB, now time.Time) (change source.Change, exitC
 	}
 	v := c.Version()
 	change = source.Change{Expect: &v, Client: "drbd-fence-peer", Comment: fmt.Sprintf("%s: only %s has the newest data", m.resource, m.localNode)}
-	switch holder := m.holder(c, top.BaseID); holder {
+	switch holder := pair.Holder(c.Configuration(), m.resource, top.BaseID); holder {
 	case m.localNode:
 		change.Ops = []cib.Op{{Kind: cib.OpBump}}
 	case "":
-		change.Ops = []cib.Op{{Kind: cib.OpCreate, Section: "constraints", Data: m.constraint(top.BaseID)}}
+		change.Ops = []cib.Op{{Kind: cib.OpCreate, Section: "constraints", Data: m.hold(top.BaseID).Element()}}
 	default:
-		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s), so this node must not be promoted", m.resource, holder, m.id("", top.BaseID))
+		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s), so this node must not be promoted", m.resource, holder, m.hold(top.BaseID).ID)
 	}
 	return change, exitCode, nil
 }
@@ -235,29 +235,8 @@ func (m mirror) clone(s *status.Status) (*status.Resource, error) {
 	return nil, exit.Errorf(exit.NoSuch, "no cluster resource manages the DRBD resource %s", m.resource)
 }
 
-// id returns the ID of the hold if part is "", or else of one of its child elements.
-func (m mirror) id(part, clone string) string {
-	return pair.HoldPrefix + "-" + m.resource + "-" + part + clone
-}
-
-func (m mirror) constraint(clone string) *cib.Element {
-	hold := pair.Hold{ID: m.id("", clone), RuleID: m.id("rule-", clone), ExpressionID: m.id("expr-", clone), Clone: clone, Role: "Master", Node: m.localNode}
-	return hold.Element()
-}
-
-// holder returns the node that has the hold, or "". An unrecognized hold counts as another node's.
-func (m mirror) holder(c *cib.CIB, clone string) string {
-	for l := range c.Configuration().Child("constraints").Each("rsc_location") {
-		if l.ID() != m.id("", clone) {
-			continue
-		}
-		if x := l.Path("rule", "expression"); x != nil && x.Get("operation") == "ne" && x.Get("value") != "" {
-			return x.Get("value")
-		}
-		return "another node"
-	}
-	return ""
-}
+// hold returns this node's hold on the mirror.
+func (m mirror) hold(clone string) pair.Hold { return pair.NewHold(m.resource, clone, m.localNode) }
 
 // unfence releases the hold if the mirror is in sync. The holder may do so at once: if it loses its peer again, it retakes the
 // hold, and this write fails its version check. The other node may be disconnected without knowing it yet, so it first watches
@@ -272,7 +251,7 @@ func (m mirror) unfence(p *program) error {
 		if err != nil {
 			return err
 		}
-		holder := m.holder(c, top.BaseID)
+		holder := pair.Holder(c.Configuration(), m.resource, top.BaseID)
 		if holder == "" {
 			return nil
 		}
@@ -287,7 +266,7 @@ func (m mirror) unfence(p *program) error {
 		}
 		v := c.Version()
 		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is in sync",
-			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.id("", top.BaseID))}}})
+			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.hold(top.BaseID).ID)}}})
 		retryable := exit.Of(err) == exit.Old || exit.Of(err) == exit.TempFail
 		if !retryable || !wake.Sleep(p.Ctx, retryAfter(err, time.Since(p.now))) {
 			return err

@@ -13,6 +13,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/exit"
 	"systole/crm/quorum"
+	"systole/crm/readiness"
 	"systole/crm/redact"
 )
 
@@ -73,6 +74,10 @@ func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 
 // confirm sends the administrator's confirmation that a node is powered off.
 func (a *stonithCall) confirm(p *program, client *api.Client, target string) error {
+	var notes []string
+	if doc, err := p.src.ReadLocal(p.Ctx); err == nil { // before the takeover changes it
+		notes = readiness.Read(doc.Root(), p.now).TakeoverNotes(target)
+	}
 	switch err := client.ConfirmFence(p.Ctx, target); {
 	case api.ExitCode(err) == api.CodeNoDC:
 		return whereToConfirm(p, client, target, source.WithExitCode(err))
@@ -81,6 +86,9 @@ func (a *stonithCall) confirm(p *program, client *api.Client, target string) err
 	}
 	if f, ok := p.Err.(*os.File); ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
 		fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", target)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(p.Err, note)
 	}
 	if st, err := client.Status(p.Ctx); err == nil && st.Pair != nil && st.Pair.Peer == target {
 		fmt.Fprintf(p.Err, "Connect %s to the network before you switch it on. If it cannot hear %s when it boots, it may start the services a second time.\n", target, st.Node)

@@ -129,7 +129,7 @@ func (s *Server) write(ctx context.Context, e rawEdit) (none struct{}, _ error) 
 	case !slices.Equal(current, e.Before):
 		return none, fmt.Errorf("%s has been edited in the meantime", e.Path)
 	}
-	s.Log.Info("the fencing setup is changing a file", "path", e.Path)
+	s.Log.Info("a setup is changing a file", "path", e.Path)
 	if len(e.After) == 0 {
 		return none, os.Remove(e.Path)
 	}

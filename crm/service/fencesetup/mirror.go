@@ -87,15 +87,10 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	if hasQuorum || inEffect {
 		return nil
 	}
-	match := definedAt().FindStringSubmatch(s.own)
-	if match == nil {
-		return errors.New("drbdadm on " + node + " does not say which file defines it")
-	}
-	before, err := p.Machines.Read(ctx, node, match[1])
+	edit, err := s.file(ctx, p.Machines, node)
 	if err != nil {
 		return err
 	}
-	edit := Edit{Path: match[1], Before: before, After: before} // match[1] is the file that defines the resource
 	for _, o := range missing {
 		if edit.After, err = o.setIn(edit.After, name); err != nil {
 			return fmt.Errorf("%s on %s: %w", edit.Path, node, err)
@@ -109,28 +104,40 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	return nil
 }
 
+// file reads the file that defines the resource on a node, and returns an edit of it that changes nothing yet.
+func (s side) file(ctx context.Context, machines Machines, node string) (Edit, error) {
+	match := definedAt().FindStringSubmatch(s.own)
+	if match == nil {
+		return Edit{}, errors.New("drbdadm on " + node + " does not say which file defines it")
+	}
+	text, err := machines.Read(ctx, node, match[1])
+	return Edit{Path: match[1], Before: text, After: text}, err
+}
+
+// setting returns the value of an option of a resource, or else that of the section common, or "".
+func (s side) setting(name, option string) string {
+	all := parseResourceFile(s.dump)
+	found := append(all.section("resource", name).named(option), all.section("common").named(option)...)
+	if found == nil {
+		return ""
+	}
+	return found[0].value()
+}
+
 // missingOptions returns the options to add, and the section of the policy in this DRBD version. Existing handlers are kept.
 func (s side) missingOptions(name string) (section string, missing []option) {
 	section, unfence := "net", "unfence-peer"
 	if strings.HasPrefix(s.version, "8.") {
 		section, unfence = "disk", "after-resync-target"
 	}
-	all := parseResourceFile(s.dump)
-	value := func(key string) string { // the resource's own setting, or else that of the section common
-		found := append(all.section("resource", name).named(key), all.section("common").named(key)...)
-		if found == nil {
-			return ""
-		}
-		return found[0].value()
-	}
-	if value("fencing") != fencedPolicy {
+	if s.setting(name, "fencing") != fencedPolicy {
 		missing = append(missing, option{section, "fencing", fencedPolicy})
 	}
-	if value("fence-peer") != "" {
+	if s.setting(name, "fence-peer") != "" {
 		return section, missing
 	}
 	missing = append(missing, option{"handlers", "fence-peer", `"/usr/sbin/drbd-fence-peer --timeout 720h"`})
-	if value(unfence) == "" { // if the user has another handler there, it stays, and the resource agent unfences instead
+	if s.setting(name, unfence) == "" { // if the user has another handler there, it stays, and the resource agent unfences instead
 		missing = append(missing, option{"handlers", unfence, `"/usr/sbin/drbd-unfence-peer"`})
 	}
 	return section, missing

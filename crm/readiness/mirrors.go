@@ -1,0 +1,150 @@
+package readiness
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/crm/control/pair"
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file reads what the agent drbd says about the disks of each mirror, and words what follows for a move or a takeover.
+
+// Mirror is a DRBD resource of the cluster.
+type Mirror struct {
+	Name             string // in DRBD's configuration
+	Primitive, Clone string
+	Holder           string // the only node on which a DRBD constraint allows a promotion; "" without one
+	Disks            []Disk // of the nodes on which it runs
+}
+
+// Disk is one node's side of a mirror. See [resources.MirrorFact] for Unverified and Apart.
+type Disk struct {
+	Node       string
+	Promoted   bool
+	HasScore   bool
+	Unverified bool
+	Apart      time.Time
+}
+
+// Mirrors returns the mirrors that run on some node.
+func (c *Cluster) Mirrors() (all []Mirror) {
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		if !isRunningMirror(r) {
+			continue
+		}
+		at := slices.IndexFunc(all, func(m Mirror) bool { return m.Primitive == r.BaseID })
+		if at < 0 {
+			at = len(all)
+			m := Mirror{Name: c.ev.Params(r.Index, status.NoNode)["drbd_resource"], Primitive: r.BaseID, Clone: c.s.Resources[c.s.Top(r.Index)].BaseID}
+			m.Holder = pair.Holder(c.s.Source.Child("configuration"), m.Name, m.Clone)
+			all = append(all, m)
+		}
+		all[at].add(&c.s.Nodes[r.Active[0]], r.Role == status.RolePromoted)
+	}
+	return all
+}
+
+func (m *Mirror) add(n *status.Node, promoted bool) {
+	m.Disks = append(m.Disks, Disk{
+		Node: n.Name, Promoted: promoted, HasScore: n.Attributes[m.ScoreAttribute()] != "",
+		Unverified: n.Attributes[resources.MirrorUnverified.Attribute(m.Name)] != "", Apart: timeOf(n, m.Name, resources.MirrorApart),
+	})
+}
+
+func timeOf(n *status.Node, mirror string, fact resources.MirrorFact) time.Time {
+	t, _ := time.Parse(time.RFC3339, n.Attributes[fact.Attribute(mirror)])
+	return t
+}
+
+// DisksEqual returns when the disks of each mirror were last found equal. It leaves out those that were never compared.
+func DisksEqual(s *status.Status) map[string]time.Time {
+	latest, ev := map[string]time.Time{}, s.Evaluator()
+	for i := range s.Resources {
+		if r := &s.Resources[i]; isRunningMirror(r) {
+			name := ev.Params(r.Index, status.NoNode)["drbd_resource"]
+			if equal := timeOf(&s.Nodes[r.Active[0]], name, resources.MirrorEqual); equal.After(latest[name]) {
+				latest[name] = equal
+			}
+		}
+	}
+	return latest
+}
+
+func isRunningMirror(r *status.Resource) bool {
+	return r.Kind == model.Primitive && agentOf(r).Type == "drbd" && r.IsActive()
+}
+
+// ScoreAttribute returns the name of the node attribute that has the promotion score.
+func (m Mirror) ScoreAttribute() string { return "master-" + m.Primitive }
+
+// MayPromote reports whether the cluster could promote a disk without an administrator.
+func (m Mirror) MayPromote(d Disk) bool { return d.HasScore && (m.Holder == "" || m.Holder == d.Node) }
+
+// Moment formats a time of a mirror for people.
+func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
+
+// TakeoverNotes says for each mirror what it costs to go on without a node that has been confirmed off.
+func (c *Cluster) TakeoverNotes(gone string) (notes []string) {
+	for _, m := range c.Mirrors() {
+		if !slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Node == gone }) && slices.ContainsFunc(m.Disks, isPromoted) {
+			continue
+		}
+		for _, d := range m.Disks {
+			if d.Node != gone {
+				notes = append(notes, m.takeoverNote(d, gone))
+			}
+		}
+	}
+	return notes
+}
+
+func isPromoted(d Disk) bool { return d.Promoted }
+
+func (m Mirror) takeoverNote(d Disk, gone string) string {
+	apart := fmt.Sprintf("the mirror %s on %s has been apart from its peer since %s", m.Name, d.Node, Moment(d.Apart))
+	switch isApart := !d.Apart.IsZero(); {
+	case d.Promoted:
+		return fmt.Sprintf("Nothing is lost: the mirror %s is active on %s.", m.Name, d.Node)
+	case isApart && m.MayPromote(d):
+		return fmt.Sprintf("The takeover goes on, and %s. If %s was running after that, what it wrote is lost.", apart, gone)
+	case isApart:
+		return fmt.Sprintf(`The data is not taken over: %s, and may lack later writes. Bring %s back, `+
+			`or give those writes up with "crm cluster mirror accept-loss %s".`, apart, gone, m.Name)
+	case m.MayPromote(d):
+		return fmt.Sprintf("The takeover goes on, and the mirror %s on %s was still connected a moment ago.", m.Name, d.Node)
+	}
+	return fmt.Sprintf(`The data is not taken over: the mirror %s has no complete copy on %s; see "crm health".`, m.Name, d.Node)
+}
+
+// MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer. The destinations count too,
+// because the scheduler would postpone such a move, and so it is not part of m.
+func (c *Cluster) MirrorBlockers(m Move, destinations []Destination) (all []Blocker) {
+	for _, mirror := range c.Mirrors() {
+		for _, d := range mirror.Disks {
+			isSentHere := slices.ContainsFunc(destinations, func(to Destination) bool {
+				return to.Node == d.Node && c.needs(to.Resource, mirror.Primitive)
+			})
+			isTarget := isSentHere || slices.Contains(m.Starts[d.Node], mirror.Primitive)
+			if isTarget && d.Unverified && !d.Promoted {
+				all = append(all, Blocker{Fatal, fmt.Sprintf(`the disk of the mirror %s on %s may be stale, `+
+					`and has yet to be compared with its peer (see "crm health")`, mirror.Name, d.Node)})
+			}
+		}
+	}
+	return all
+}
+
+// needs reports whether a resource of any kind contains a primitive, or depends on it.
+func (c *Cluster) needs(resource, primitive string) bool {
+	for i := range c.s.Resources {
+		if r := &c.s.Resources[i]; r.BaseID == resource && r.Config != nil {
+			return c.withPrerequisitesAndParents(primitivesIn(r.Config))[primitive]
+		}
+	}
+	return false
+}

@@ -1,0 +1,106 @@
+package fencesetup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// This file gives a DRBD resource a shared secret, and the checksum with which its disks are compared. DRBD disconnects for good
+// if the sides disagree on either when they meet, so all sides are changed together. The secret must never reach a message.
+
+// ErrOlderRelease means that a side's daemon is too old for [Protect], which has then changed no setting.
+var ErrOlderRelease = errors.New("runs an older release of Systole")
+
+// protectedSide is a side with the file that defines the resource.
+type protectedSide struct {
+	side
+	node string
+	edit Edit
+}
+
+// Protect adds the missing options to a mirror's resource file on each of the nodes that has one, makes the file private, and
+// applies its network options to the running mirror, which stays connected. It returns those nodes, and can be repeated.
+func Protect(ctx context.Context, machines Machines, nodes []string, params map[string]string) (protected []string, _ error) {
+	name, conf := mirrorOf(params)
+	sides, err := readSides(ctx, machines, nodes, conf, name)
+	if err != nil {
+		return nil, err
+	}
+	wanted := []option{
+		{"net", "verify-alg", "crc32c"},
+		{"net", "shared-secret", rand.Text()},
+		{"net", "cram-hmac-alg", "sha256"},
+	}
+	for _, o := range wanted {
+		if err := addToAll(sides, name, o); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range sides {
+		if _, err := machines.Run(ctx, s.node, Script{"mirror-hide", []string{conf, name}}); err != nil {
+			if strings.Contains(err.Error(), "has no step") {
+				err = fmt.Errorf("%s %w", s.node, ErrOlderRelease)
+			}
+			return nil, err
+		}
+	}
+	var steps []Step
+	for _, s := range sides {
+		apply := Script{"mirror-protect", []string{conf, name}}
+		steps = append(steps, Step{Node: s.node, What: "protect " + s.edit.Path, Files: []Edit{s.edit}, Do: apply, Undo: apply})
+		protected = append(protected, s.node)
+	}
+	run := &applyRun{Plan: &Plan{Request: Request{Machines: machines, Person: nobody{}}}}
+	if err := run.runSteps(ctx, steps); err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, run.undoAll(context.WithoutCancel(ctx)))
+	}
+	return protected, nil
+}
+
+// nobody is a [Person] who is told nothing, and is never asked.
+type nobody struct{ Person }
+
+func (nobody) Print(string) {}
+
+func readSides(ctx context.Context, machines Machines, nodes []string, conf, name string) (sides []protectedSide, _ error) {
+	for _, node := range nodes {
+		output, err := machines.Run(ctx, node, Script{"mirror-show", []string{conf, name}})
+		if err != nil {
+			return nil, err
+		}
+		s, isSide := parseSide(output)
+		if !isSide {
+			continue
+		}
+		edit, err := s.file(ctx, machines, node)
+		if err != nil {
+			return nil, err
+		}
+		sides = append(sides, protectedSide{s, node, edit})
+	}
+	if sides == nil {
+		return nil, fmt.Errorf(`no node has a valid resource file; run "drbdadm dump %s" on each`, name)
+	}
+	return sides, nil
+}
+
+// addToAll adds an option to the sides that lack it. A value that some side has already is preferred to that of o.
+func addToAll(sides []protectedSide, name string, o option) (err error) {
+	for _, s := range sides {
+		o.value = cmp.Or(s.setting(name, o.name), o.value)
+	}
+	o.value = `"` + o.value + `"`
+	for i, s := range sides {
+		if s.setting(name, o.name) != "" {
+			continue
+		}
+		if sides[i].edit.After, err = o.setIn(s.edit.After, name); err != nil {
+			return fmt.Errorf("%s on %s does not define the resource %s", s.edit.Path, s.node, name) // err quotes the value
+		}
+	}
+	return nil
+}
