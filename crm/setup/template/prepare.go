@@ -38,8 +38,11 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	p.checkNetwork(m)
 	p.testBMC(m)
 	p.AllowInAppArmor(m, p.Needs)
-	p.writeFiles(m)
+	writesMirror := slices.Contains(p.writeFiles(m), p.MirrorFile())
 	p.copyFromPeer(m)
+	if p.Storage.IsMirrored() && (writesMirror || m.Answers == "") {
+		p.Add(m.Node, p.ProtectMirror())
+	}
 	if storage != nil {
 		storage(p.Side(m.Node))
 	}
@@ -110,12 +113,16 @@ func (p *Planner) needsAttribute(m inspect.Machine) bool {
 func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
 
 // writeFiles adds steps that write the site's files. A loaded site's files may be edited, so it gets only the missing ones.
-func (p *Planner) writeFiles(m inspect.Machine) {
+func (p *Planner) writeFiles(m inspect.Machine) (paths []string) {
 	for _, f := range p.Rendered.Files {
-		if old, has := m.Files[f.Path]; !has || !p.Loaded && old.Checksum != inspect.Checksum(f.Text) {
+		old, has := m.Files[f.Path]
+		hasItsSecret := f.Path == p.MirrorFile() && m.Answers == p.Answers.Text // see [Pair.ProtectMirror]
+		if !has || !p.Loaded && !hasItsSecret && old.Checksum != inspect.Checksum(f.Text) {
 			p.Add(m.Node, Step{What: "write " + f.Path, File: f})
+			paths = append(paths, f.Path)
 		}
 	}
+	return paths
 }
 
 // copyFromPeer makes a replacement machine copy its peer's current files. The DRBD file is copied only if the owner has

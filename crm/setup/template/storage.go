@@ -247,6 +247,15 @@ func UUID(names ...string) string {
 // MirrorFile is DRBD's configuration for the site.
 func (p *Pair) MirrorFile() string { return "/etc/drbd.d/systole-" + p.Names().Group() + ".res" }
 
+// ProtectMirror returns the step that gives the mirror its secret, and applies its network options, on both machines at once.
+// The secret is no part of the template's text, which is shown and recorded. To an update it looks like an edit by the owner.
+func (p *Pair) ProtectMirror() Step {
+	return Step{
+		What:   "give the mirror a shared secret, and let its disks be compared",
+		Script: "crm cluster mirror protect " + p.Names().Group() + " " + strings.Join(p.Nodes.List(), " "),
+	}
+}
+
 // NFSClient and NFSServer are the packages for NFS.
 var (
 	NFSClient = Package{"nfs-common", []string{"/sbin/mount.nfs"}}

@@ -1,4 +1,5 @@
 # DRBD for the site, on both storage machines: /etc/drbd.d/site.res
+# "crm cluster mirror protect site" adds the shared secret and the verify-alg on both.
 resource site {
     protocol C;
     device /dev/drbd0;

@@ -95,14 +95,14 @@ func TestWhatExamplesMoveBeforeFencing(t *testing.T) {
 	}
 }
 
-func TestUpdateAppliesTheMirrorsTimeoutsOnBothMachines(t *testing.T) {
+func TestUpdateAppliesTheMirrorsOptionsOnBothMachines(t *testing.T) {
 	c := firstSite("apache")
 	for _, node := range []string{"a", "b"} {
 		u, err := update(c, node)
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantInOrder(t, scriptsOf(updatePlan(t, u, c).Before), "drbdadm --dry-run adjust site")
+		wantInOrder(t, scriptsOf(updatePlan(t, u, c).Before), "crm cluster mirror protect site a b")
 		c.Machines[0].Answers, c.Machines[0].Rendered = u.Finish().File.Text, new(u.Finish().Record.Text)
 	}
 }

@@ -92,19 +92,8 @@ func (u Change) stopsWordPress() bool {
 	return u.Active && u.LeavesPackage() && !isConverted(u.cluster)
 }
 
-// applyMirrorTimeouts applies new DRBD network options. It runs only the net-options command from a dry run of "drbdadm adjust",
-// because the other commands would start a mirror that is down or disconnected on purpose. "drbdadm net-options" cannot be used,
-// since it does not read the options from the file.
-const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
-	commands=$(drbdadm --dry-run adjust site)
-	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
-fi`
-
 // steps returns what makes the revised files take effect. Only the active machine reloads or restarts servers.
 func (u Change) steps() (steps []template.Step) {
-	if u.Changes(u.to.MirrorFile()) {
-		steps = append(steps, template.Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
-	}
 	if !u.Active {
 		return append(steps, u.to.enableStep())
 	}

@@ -1,9 +1,16 @@
 # The mirrored disk of the {{.Noun}}. The cluster brings it up.
+# "crm cluster mirror protect {{.Names.Group}}" adds the shared secret and the verify-alg on both machines; the template runs it.
 {{- $fencing := "resource-and-stonith"}}{{if not .Fencing.Fences}}{{$fencing = "resource-only"}}{{end}}
 resource {{.Names.Group}} {
     protocol C;
     device {{.Volume.Device}};
     meta-disk internal;
+{{- if eq .Storage.DRBD "9"}}
+    # Otherwise a program that scans the standby's disks could delay a promotion.
+    options {
+        auto-promote no;
+    }
+{{- end}}
     # When the peer is lost, the handler prevents the peer from being promoted until its data is in sync again.
 {{- if .Fencing.Fences}}
     # Writes wait until the handler has finished, so a failover never loses an acknowledged write.
