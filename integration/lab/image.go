@@ -1,10 +1,12 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 )
 
 // images is a directory in memory that lasts for all tests of a suite.
@@ -48,4 +50,26 @@ func (l *Lab) copyDisks(from, to string) error {
 		}
 	}
 	return nil
+}
+
+// Snapshot copies the disks of a running node at one moment, as a hypervisor does. Without withSystem, it leaves out the node's
+// own disk. The function that it returns puts the copies back, while the node is off.
+func (n *Node) Snapshot(withSystem bool) (restore func() error, _ error) {
+	disks := slices.Clone(n.Disks)
+	if withSystem {
+		disks = append(disks, n.disk)
+	}
+	copyAll := func(from, to string) error {
+		for _, disk := range disks {
+			if output, err := exec.Command("cp", "--sparse=always", disk+from, disk+to).CombinedOutput(); err != nil {
+				return fmt.Errorf("copy the disks of %s: %w: %s", n.Name, err, output)
+			}
+		}
+		return nil
+	}
+	if err := n.Freeze(); err != nil {
+		return nil, err
+	}
+	const suffix = ".snapshot"
+	return func() error { return copyAll(suffix, "") }, errors.Join(copyAll("", suffix), n.Thaw())
 }
