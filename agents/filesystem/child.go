@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/space"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 )
@@ -88,9 +87,10 @@ func work(verb string, args []string) error {
 			fmt.Println(path)
 		}
 		return err
-	case "space":
-		_, err := fmt.Println(space.Measure(args[0]))
-		return err
+	case "examine":
+		return printShortage(args[0], args[len(args)-1])
+	case "journal":
+		return beginTransaction(args[0])
 	case "read":
 		return readSome(args[0])
 	case "write":

@@ -3,10 +3,14 @@ package filesystem
 import (
 	"context"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/ocferr"
@@ -62,6 +66,20 @@ func (a *Agent) repair(ctx context.Context, device string) {
 	a.cfg.Log.Warn("ran e2fsck, because the file system has recorded errors",
 		"device", device, "rc", exit.Code, "reason", exit.Text(), "err", err)
 }
+
+// checkJournal fails if the kernel has aborted the journal of an ext file system after an error. It then refuses all writes,
+// but some kernels, such as Debian 12's, go on listing it as read-write.
+func (a *Agent) checkJournal(ctx context.Context, dir string) error {
+	ctx, cancel := withExamineTimeout(ctx)
+	defer cancel()
+	if _, err := a.inChild(ctx, "journal", dir); errors.Is(err, unix.EROFS) || errors.Is(err, unix.EIO) {
+		return fmt.Errorf(`the file system on %s has failed: it refuses all writes after an error; see "journalctl -k"`, dir)
+	}
+	return nil
+}
+
+// beginTransaction needs the journal, but changes nothing: it removes an attribute that does not exist.
+func beginTransaction(dir string) error { return unix.Removexattr(dir, absentAttribute) }
 
 // recordedErrors warns if the kernel has counted errors in an ext file system since the last e2fsck. It skips bind mounts.
 func (c config) recordedErrors(m mounts.Mount, resource string) error {

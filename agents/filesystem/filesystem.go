@@ -35,8 +35,8 @@ type Config struct {
 
 // Agent is safe for concurrent use.
 type Agent struct {
-	cfg   Config
-	space spaceCache
+	cfg      Config
+	readings lastReadings
 }
 
 // New returns the agent.
@@ -286,6 +286,16 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 	if err := c.checkUsable(p.Mount); err != nil {
 		return err
 	}
+	shortage, err := a.examine(ctx, p.Point, c.soleDisk(p.Mount))
+	if err != nil {
+		return err
+	}
+	recorded := c.recordedErrors(p.Mount, op.Resource)
+	if recorded != nil && c.writable() {
+		if err := a.checkJournal(ctx, p.Point); err != nil {
+			return err
+		}
+	}
 	if op.CheckLevel >= 10 {
 		if err := a.readTest(ctx, c); err != nil {
 			return err
@@ -296,7 +306,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
-	return ocferr.Warnings(c.recordedErrors(p.Mount, op.Resource), a.drift(ctx, c, op, p.Mount), a.checkSpace(ctx, t, p.Mount))
+	return ocferr.Warnings(recorded, a.drift(ctx, c, op, p.Mount), spaceWarning(shortage, t, p.Mount))
 }
 
 // readTest reads from the device, or from the directory where there is none.

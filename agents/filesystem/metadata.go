@@ -7,7 +7,7 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "Filesystem", Version: "1.0", API: "1.0",
 	Short: "Mounts a file system",
-	Long: "Mounts a local, network, in-memory or bind file system. By default, a monitor only reads the mount table, so it never hangs. " +
+	Long: "Mounts a local, network, in-memory or bind file system. A monitor fails if the file system is gone or has become read-only, or if it or its disk answers with an I/O error. It does not fail for a file system that hangs, and waits only briefly for it. " +
 		"With OCF_CHECK_LEVEL=10, the monitor also reads from the device or directory. With OCF_CHECK_LEVEL=20, it also writes a file and reads it back. " +
 		"The monitor fails if another mount hides the file system. The stop operation also unmounts anything that is mounted inside or on top of the file system. Any earlier mounts that are hidden underneath the file system are left in place. " +
 		"Processes that keep the file system busy are logged and killed. The stop succeeds only when the file system is unmounted.",

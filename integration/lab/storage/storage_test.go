@@ -57,7 +57,8 @@ type bench struct {
 
 func TestStorage(t *testing.T) {
 	l := lab.New(t)
-	needs(t, map[string]string{"/usr/sbin/rpc.nfsd": "nfs-kernel-server", "/sbin/mount.nfs": "nfs-common", "/usr/bin/perl": "perl-base"})
+	needs(t, map[string]string{"/usr/sbin/rpc.nfsd": "nfs-kernel-server", "/sbin/mount.nfs": "nfs-common", "/usr/bin/perl": "perl-base",
+		"/sbin/mkfs.xfs": "xfsprogs", "/sbin/dmsetup": "dmsetup"})
 	s := bench{t, l, l.Node("store"), l.Node("web")}
 	shared, err := l.SharedDisk("site", 64)
 	s.must(err)
@@ -73,6 +74,7 @@ func TestStorage(t *testing.T) {
 	}{
 		{"a file system on one node at a time", oneNode},
 		{"an error found by the kernel is seen", readOnly},
+		{"a file system on a dead disk has failed", deadDisk},
 		{"the server's life", serverLife},
 		{"NFS 3 too", versionThree},
 		{"write through the address", firstWrites},
@@ -126,7 +128,7 @@ func oneNode(s bench) {
 }
 
 // readOnly: the monitor must find a file system that has become read-only: by the table of mounts or, after an error
-// that the kernel does not show there, by the write test.
+// that the kernel does not show there, by its journal.
 func readOnly(s bench) {
 	recurring, deep := "OCF_RESKEY_CRM_meta_interval=10000", "OCF_CHECK_LEVEL=20"
 	s.run(s.store, "mount -o remount,ro /data")
@@ -136,10 +138,44 @@ func readOnly(s bench) {
 	s.run(s.store, "mount -o remount,rw /data")
 	s.does(s.store, disk, "monitor", 0, recurring, deep)
 	s.run(s.store, "echo an error made by the test > /sys/fs/ext4/ubdb/trigger_fs_error")
+	s.does(s.store, disk, "monitor", 1, recurring)
 	s.does(s.store, disk, "monitor", 1, recurring, deep)
 	s.does(s.store, disk, "stop", 0)
 	s.does(s.store, disk, "start", 0)
 	s.run(s.store, "mkdir -p /data/site")
+}
+
+// deadDisk: a disk fails under a file system that is in use. Each type reacts in its own way, and the ordinary monitor must see all.
+func deadDisk(s bench) {
+	const recurring = "OCF_RESKEY_CRM_meta_interval=10000"
+	s.run(s.store, "modprobe -a loop dm-mod")
+	for _, fstype := range []string{"xfs", "ext4"} {
+		fs := resource{"Filesystem", []string{"device=/dev/mapper/dying", "directory=/dying", "fstype=" + fstype}}
+		loop := strings.TrimSpace(s.run(s.store, "truncate -s 320M /lab/dying.img; losetup -f --show /lab/dying.img"))
+		healthy := "0 655360 linear " + loop + " 0"
+		load := func(table string) {
+			s.run(s.store, "dmsetup load dying --table '"+table+"'; dmsetup resume --noudevsync --nolockfs dying")
+		}
+		s.run(s.store, "dmsetup create dying --noudevsync --table '"+healthy+"'; dmsetup mknodes; mkfs."+fstype+" -q /dev/mapper/dying")
+		s.does(s.store, fs, "start", 0)
+		s.run(s.store, "echo order >/dying/orders; sync -f /dying")
+		s.does(s.store, fs, "monitor", 0, recurring)
+
+		load("0 655360 error")
+		s.run(s.store, "! dd if=/dying/orders iflag=direct")
+		s.does(s.store, fs, "monitor", 1, recurring) // although the file system has not given up yet
+		s.run(s.store, "touch /dying/lost; sync -f /dying || true") // now it gives up, and stays so when the disk is back
+		load(healthy)
+		s.run(s.store, "! touch /dying/more")
+		s.Logf("%s: %s", fstype, s.does(s.store, fs, "monitor", 1, recurring))
+
+		s.does(s.store, fs, "stop", 0)
+		s.does(s.store, fs, "start", 0)
+		s.does(s.store, fs, "monitor", 0, recurring)
+		s.run(s.store, "grep -x order /dying/orders")
+		s.does(s.store, fs, "stop", 0)
+		s.run(s.store, "dmsetup remove --noudevsync dying; losetup -d "+loop+"; rm /lab/dying.img")
+	}
 }
 
 // serverLife tests start, monitor and stop of the NFS server.
