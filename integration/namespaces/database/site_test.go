@@ -137,7 +137,12 @@ func (s *site) protected(replica *netlab.Node) {
 	s.Helper()
 	s.await(replica.Name+" can take over", func() bool {
 		notes, _ := s.try("configure show")
-		return strings.Contains(notes, "with="+replica.Name) && strings.Contains(notes, `state=in"`) && !s.says("health", "degraded")
+		if !strings.Contains(notes, "with="+replica.Name) || !strings.Contains(notes, `state=in"`) {
+			return false
+		}
+		// Release 1.1.0 calls every warning "degraded", also the one about a primary that it has started without TLS.
+		onlyLacksTLS := s.says("health", "replication is not encrypted") && !s.says("health", "degraded on "+replica.Name)
+		return onlyLacksTLS || !s.says("health", "degraded")
 	})
 }
 
