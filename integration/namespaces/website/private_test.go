@@ -25,7 +25,7 @@ func requests() string {
 		"403": `a.PHP a.Phtml a.php5 a.pht a.phps a.inc a.php.txt a.php_old wp-config.php~ wp-config.php.bak wp-config.old wp-config.txt
 			.wp-config.php.swp .env .git/config .well-known/.a a.sql a.SQL.gz backup-2026.tar.gz error_log config/parameters.yml granted/a.sql
 			key.pem certs/example.org.PEM cert.pem key.pem.1 certs/blog.key blog.key.txt a.p12 a.pfx a.jks AuthKey_1.p8 a.ppk a.ovpn key.der
-			id_ed25519_deploy ssh_host_rsa_key private_key.json wp-content/uploads/key.pem wp-content/uploads/jwt/signing.key
+			id_ed25519_deploy ssh_host_rsa_key deploy_key service-account.json private_key.json wp-content/uploads/key.pem wp-content/uploads/jwt/signing.key
 			wp-content/uploads/private.key wp-content/uploads/2026/01/example.org.key
 			id_rsa server.key docker-compose.yml wp-content/updraft/backup_1-db.gz
 			wp-content/debug.log wp-content/a.sql.zip wp-content/uploads/p/a.php wp-content/uploads/a.phtml wp-content/uploads/a.phar

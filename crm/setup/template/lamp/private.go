@@ -27,6 +27,8 @@ func (v *Values) PrivatePatterns(scripts string) []string {
 		`(?i)^(?!.*/wp-content/uploads/((sites/\d+/)?\d{4}/\d\d/)?[^/]+\.key$).*\.key([._-](\d+|txt|new|gz|zip))*$(?<!public\.key|\.pub\.key)`,
 		// Names that say "private key", wherever they are.
 		`(?i)[/._-]((server|private|priv|secret|ssl|tls|client|ca|com|org|net)\.key|(priv|private|secret)[._-]?key\d*\.(txt|json|der|asc|gpg)|key\.der|secring\.gpg)$`,
+		// Deploy keys, and the keys of cloud accounts.
+		`(?i)(_key|/(service.?account|[^/]*firebase-adminsdk)[^/]*\.json)$`,
 		`(?i)/wp-content/(updraft|ai1wm-backups|backups?(-[\w-]+)?)/.`,
 	}
 }
