@@ -82,6 +82,11 @@ func isRunningMirror(r *status.Resource) bool {
 // ScoreAttribute returns the name of the node attribute that has the promotion score.
 func (m Mirror) ScoreAttribute() string { return "master-" + m.Primitive }
 
+// AwaitsComparison reports whether the disks are in sync as far as DRBD knows, but one of them is unverified.
+func (m Mirror) AwaitsComparison() bool {
+	return len(m.Disks) > 1 && slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Unverified && d.Apart.IsZero() })
+}
+
 // MayPromote reports whether the cluster could promote a disk without an administrator.
 func (m Mirror) MayPromote(d Disk) bool { return d.HasScore && (m.Holder == "" || m.Holder == d.Node) }
 

@@ -22,6 +22,9 @@ node 2: b attributes rack=1 %s
 func TestMovesOntoAnUnverifiedDisk(t *testing.T) {
 	const unverified = "master-disk=10000 drbd-r0-unverified=true"
 	before := mirrored(t, "1000000", unverified, "")
+	if !before.Mirrors()[0].AwaitsComparison() || mirrored(t, "10000", "master-disk=1000", "").Mirrors()[0].AwaitsComparison() {
+		t.Error("a drill would not know when to wait")
+	}
 	for change, moves := range map[string]bool{
 		"location wish site inf: b":       false,
 		"location ban site -inf: a":       true, // as after a failure

@@ -235,7 +235,14 @@ func falseConfirmations(c *cluster, ctx context.Context) {
 	for _, n := range c.names() {
 		time.Sleep(time.Second)
 		m := c.machines[n]
-		c.must(m.up().Backend().ConfirmFence(root(ctx), c.peer(m).name))
+		peer := c.peer(m).name
+		onPeer := func(s service) bool { return s.kind == address && slices.Contains(c.world.where(s.id), peer) }
+		if slices.ContainsFunc(c.services, onPeer) && m.up().Backend().ConfirmFence(root(ctx), peer) == nil {
+			c.fail(safety+"%s was confirmed off although it answers for an address", peer)
+		}
+		m.plug(false)
+		c.must(m.up().Backend().ConfirmFence(root(ctx), peer))
+		m.plug(true)
 	}
 	time.Sleep(time.Second)
 	c.heal(ctx)

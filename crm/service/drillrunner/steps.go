@@ -11,6 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/drill"
 	"systole/crm/problem"
+	"systole/crm/readiness"
 	"systole/crm/status"
 )
 
@@ -153,7 +154,19 @@ func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) boo
 
 // awaitReady waits until the replicas have caught up, and the services could be moved to their nodes.
 func (r *run) awaitReady(ctx context.Context, services drill.Services) error {
-	return r.retry(ctx, returnTimeout, func() error { return r.blocker(ctx, services) })
+	for {
+		err := r.retry(ctx, returnTimeout, func() error { return r.blocker(ctx, services) })
+		if err == nil || ctx.Err() != nil || !r.comparesDisks(ctx) {
+			return err
+		}
+	}
+}
+
+// comparesDisks reports whether a mirror is being compared after a fencing, which takes hours for a large disk.
+func (r *run) comparesDisks(ctx context.Context) bool {
+	isStuck := func(p problem.Problem) bool { return p.Handling == problem.NeedsPerson && r.scope.Concerns(p) }
+	mirrors := readiness.Read(r.CIB().Root(), time.Now()).Mirrors()
+	return slices.ContainsFunc(mirrors, readiness.Mirror.AwaitsComparison) && r.firstProblem(ctx, isStuck) == nil
 }
 
 // blocker returns why the services cannot be moved to their nodes yet; nil if they can.
