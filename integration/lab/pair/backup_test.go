@@ -60,7 +60,7 @@ func TestOwnerLosesBothMachines(t *testing.T) {
 	for _, n := range m.Nodes {
 		m.run(n, "grep 'cs:Connected .*ds:UpToDate/UpToDate' /proc/drbd; drbdsetup show site | grep cram-hmac-alg")
 	}
-	m.run(standby, "drbdadm disconnect site; drbdadm connect site || true") // only a new connection uses the secret; the agent may connect first
+	m.run(standby, "drbdadm disconnect site; drbdadm connect site") // only a new connection uses the secret
 	m.mirrorInSync()
 
 	// This is the next night's backup, which has all that was written.
