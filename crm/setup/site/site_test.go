@@ -208,7 +208,7 @@ func TestReplace(t *testing.T) {
 	account := `{"database": "my-blog", "user": "me"}`
 	for want, files := range map[string][]string{
 		"lacks x_options": {"www/index.php", "www/wp-load.php", "www/wp-config.php=" + config},
-		"webroot=web":    {"www/web/index.php"},
+		"webroot=web":     {"www/web/index.php"},
 	} {
 		backup := treeOf(t, append(files, accountFile+"="+account, dumpFile+"=--\n-- Dumping data\nCREATE TABLE `other` (\n-- Dump completed\n")...)
 		if err := w.Restore(t.Context(), backup); !strings.Contains(fmt.Sprint(err), want) {
