@@ -36,13 +36,6 @@ func isPrimaryCheck(text string) bool {
 // FollowsPrimary reports whether the check passes on one machine by design.
 func (v *Values) FollowsPrimary() bool { return v.Follow == Primary }
 
-// looksLikeDatabase reports whether a server without a unit has the check or the port of MySQL or PostgreSQL.
-func (v *Values) looksLikeDatabase(spec check.Spec) bool {
-	return slices.ContainsFunc([]check.Kind{check.MySQL, check.PgSQL}, func(database check.Kind) bool {
-		return spec.Kind == database || v.Port == database.WellKnownPort()
-	})
-}
-
 func (v *Values) unmanagedDesign() (template.Design, error) {
 	unchecked := v.Checked() == template.NoCheck
 	if v.FollowsPrimary() && (unchecked || v.Check == template.AutoCheck) {
@@ -66,9 +59,6 @@ func (v *Values) unmanagedDesign() (template.Design, error) {
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
-	if v.looksLikeDatabase(spec) && !v.FollowsPrimary() {
-		v.requireAcceptance(&d, fmt.Sprint("the server on port ", v.Port), d.Configuration)
-	}
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
 	case unchecked: // there is nothing to try

@@ -71,6 +71,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Default: "none", Asked: form.Never, Leading: true,
 	}}
 	f := finder{v, c}
+	withUnit := form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }}
 	return slices.Concat(name, v.AddressVariables(c, form.Fixed), []form.Variable{{
 		Name: unitVariable, Value: form.Bind(&v.Unit, form.Or("none", form.Unit)),
 		Meaning: `the systemd unit that serves clients on the virtual IP; with "none", the cluster starts and stops ` +
@@ -81,8 +82,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Name: "runs", Value: form.Bind(&v.Runs, form.OneOf(OnBoth, Once)),
 		Meaning: `where the unit runs: "both" runs it on all machines, so that only the virtual IP moves; ` +
 			`"once" runs it only on the machine that has the virtual IP`,
-		Default: string(OnBoth), Asked: form.Never,
-		When: form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }},
+		Default: string(OnBoth), Asked: form.Never, When: withUnit,
 	}, {
 		Name: "clone", Value: form.Bind(&v.Clone, cloneKind),
 		Default: "new", Asked: form.Never, Internal: true, Find: f.clone, DependsOn: unitVariable,
@@ -104,8 +104,8 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		v.Claim.Variable(),
 		{
 			Name: risk.AcceptSeparate, Value: form.Bind(&v.AcceptsSeparateData, form.YesOrNo),
-			Meaning: `"yes" if the server is a database that replicates its data by itself, or whose copies may differ`,
-			Default: "no", Asked: form.Never,
+			Meaning: `"yes" if the unit is a database that replicates its data by itself, or whose copies may differ`,
+			Default: "no", Asked: form.Never, When: withUnit,
 		},
 	}, v.FencingVariables(c, v.Workload))
 }
@@ -172,14 +172,14 @@ func (v *Values) Design() (template.Design, error) {
 		d.Assumed = texts.Render("assumed.crm", v)
 	}
 	if v.Clone == "" && risk.IsDatabase(v.Unit) {
-		v.requireAcceptance(&d, v.Unit, v.configuration(" "+risk.AcceptSeparate+"=true"))
+		v.requireAcceptance(&d)
 	}
 	return d, nil
 }
 
-// requireAcceptance makes a design depend on the owner's word that each machine may have its own database. server names that
-// database in messages, and accepted is the configuration to load once the owner has agreed.
-func (v *Values) requireAcceptance(d *template.Design, server, accepted string) {
+// requireAcceptance makes a design depend on the owner's word that each machine may have its own database.
+func (v *Values) requireAcceptance(d *template.Design) {
+	accepted := v.configuration(" " + risk.AcceptSeparate + "=true")
 	if v.AcceptsSeparateData {
 		d.Configuration = accepted
 		return
@@ -187,9 +187,9 @@ func (v *Values) requireAcceptance(d *template.Design, server, accepted string) 
 	const consequence = "after a failover, clients would not see what they wrote before"
 	d.Acceptance = template.Acceptance{
 		Question: fmt.Sprintf("Each machine has its own database, so %s.\n"+
-			"Does %s replicate its data by itself, or may the databases differ", consequence, server),
+			"Does %s replicate its data by itself, or may the databases differ", consequence, v.Unit),
 		Refusal: fmt.Sprintf("%s has separate data on each machine, so %s; to fail over with the data, use crm template "+
-			"service; if the database replicates itself, specify %s=yes", server, consequence, risk.AcceptSeparate),
+			"service; if the database replicates itself, specify %s=yes", v.Unit, consequence, risk.AcceptSeparate),
 		Configuration: accepted,
 	}
 }
