@@ -26,12 +26,14 @@ var (
 
 	scratchDir  = regexp.MustCompile(`(?i)/(logs?|te?mp|\.git|([^/]*[._-])?caches?|__pycache__)/`)
 	scratchFile = regexp.MustCompile(`(?i)([/._-]log|\.(out|err|pid|lock|cache|tmp|swp))([.-][\d._-]+)?(\.(txt|old|gz|xz|zst))?$`)
-	codeFile    = regexp.MustCompile(`\.(conf|cfg|cnf|ini|ya?ml|toml|env|service|pem|crt|key|py|pl|pm|rb|sh|js|php|jar|so)$`)
+	// oldCopyDir matches what crm template service has set aside, such as /var/lib/postgresql.before-pg/.
+	oldCopyDir = regexp.MustCompile(`[^/]\.(before|standby)-[\w-]+(\.~\d+~)?/`)
+	codeFile   = regexp.MustCompile(`\.(conf|cfg|cnf|ini|ya?ml|toml|env|service|pem|crt|key|py|pl|pm|rb|sh|js|php|jar|so)$`)
 )
 
-// MayHoldData is false for a directory of logs, caches or the machine's own state.
+// MayHoldData is false for a directory of logs, caches, old copies or the machine's own state.
 func MayHoldData(dir string) bool {
-	return !readiness.Within(dir, machineTrees...) && !scratchDir.MatchString(dir+"/")
+	return !readiness.Within(dir, machineTrees...) && !scratchDir.MatchString(dir+"/") && !oldCopyDir.MatchString(dir+"/")
 }
 
 // MayBeData is [MayHoldData] for a file.

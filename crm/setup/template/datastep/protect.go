@@ -34,7 +34,9 @@ if [ -n "$2" ]; then
 else
 	! mountpoint -q "$dir" && cd "$dir" && ! mountpoint -q "$dir" || exit 0
 fi
-exec find . -xdev %s\( -type d -o -type f \) -exec chattr "$1" {} +
+change() { find . -xdev %s\( -type d -o -type f \) -exec chattr "$1" {} +; }
+# On overlayfs, the first attempt may fail with the flags of the lower layer.
+change "$1" 2>/dev/null || change "$1"
 `
 
 func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFiles) string {
