@@ -77,7 +77,7 @@ func (l *ledger) promise(active *lab.Node) {
 	}
 	_, err := db.ExecContext(l.Context(), "checkpoint")
 	l.must(err)
-	l.run(active, "dd if=/dev/urandom of="+ledgerFile+" bs=1M count=4 conv=notrunc,fsync status=none; fsfreeze -f /srv/systole/pg; fsfreeze -u /srv/systole/pg")
+	l.run(active, "mountpoint /var/lib/postgresql; dd if=/dev/urandom of="+ledgerFile+" bs=1M count=4 conv=notrunc,fsync status=none; fsfreeze -f /srv/systole/pg; fsfreeze -u /srv/systole/pg")
 	l.checksum = strings.Fields(l.run(active, "md5sum "+ledgerFile))[0]
 }
 
@@ -164,6 +164,7 @@ func TestStaleActiveSnapshot(t *testing.T) {
 	l.keepsPromises(l.a)
 	l.run(l.a, "crm -w resource clear pg")
 	l.ready()
+	l.moveTo(l.a) // the service has gone to the complete disk
 
 	restore = l.snapshot(l.a, true)
 	l.promise(l.a)
