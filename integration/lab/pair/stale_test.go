@@ -181,7 +181,9 @@ func TestStaleActiveSnapshot(t *testing.T) {
 // TestStaleComparisonKeepsFailover slows the comparison after an ordinary crash, and fails over in the middle of it.
 func TestStaleComparisonKeepsFailover(t *testing.T) {
 	l := newLedger(t)
-	l.run(l.b, "sed -i 's/c-min-rate 8M;/c-min-rate 1M; c-max-rate 1M;/' /etc/drbd.d/systole-pg.res; sync")
+	for _, n := range []*lab.Node{l.a, l.b} { // each side adopts its peer's rates
+		l.run(n, "sed -i 's/c-min-rate 8M;/c-min-rate 1M; c-max-rate 1M;/' /etc/drbd.d/systole-pg.res; drbdadm adjust pg; sync")
+	}
 	l.b.PowerCut()
 	l.must(l.b.Boot(t.Context()))
 	l.until(l.b, "grep cs:VerifyS /proc/drbd; crm health | grep 'being compared'; crm_attribute -N b -n master-pg-disk -l reboot -G")
