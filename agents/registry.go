@@ -52,7 +52,7 @@ type Config struct {
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Rollback and LeftBehind are the pair's evidence that this machine's disks are stale; see [drbd.Config]. They may be nil.
 	Rollback   func() uint64
-	LeftBehind func() (since time.Time, may bool)
+	LeftBehind func() (from, until time.Time)
 	// Guard silences addresses when the lease ends; nil means there is none.
 	Guard resources.AddressGuard
 	// IsProxy reports whether a MAC address is a known ARP proxy for an address. It may be nil.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -23,6 +24,11 @@ func (m mirror) followConnection(ctx context.Context, s State) {
 	if s.Connected() || s.Promoted() {
 		r.Follows = s.peerPromoted()
 	}
+	if s.Connected() {
+		r.Broke = time.Time{}
+	} else if r.Broke.IsZero() {
+		r.Broke = time.Now().UTC().Round(0)
+	}
 	switch {
 	case s.Whole():
 		r.noteInSync()
@@ -32,17 +38,39 @@ func (m mirror) followConnection(ctx context.Context, s State) {
 	}
 }
 
+// noticeSkew is how much earlier than this side the peer may have noticed that the connection is lost.
+const noticeSkew = 2 * time.Second
+
+// mayBeLeftBehind reports whether this is a standby that has lost its primary, and still takes its disk for current.
+func (m mirror) mayBeLeftBehind(s State) bool {
+	return m.record.Follows && !m.record.Broke.IsZero() && !s.Promoted() && s.peerUnknown() && s.Current()
+}
+
+// leftBehind reports whether the peer may have served clients after the mirror broke. What it served before is on both disks.
+func (m mirror) leftBehind(s State) (since time.Time, is bool) {
+	from, until := m.cfg.LeftBehind()
+	return from, m.mayBeLeftBehind(s) && until.After(m.record.Broke.Add(-noticeSkew))
+}
+
+// awaitLeftBehind returns true when [mirror.leftBehind] holds, and false when ctx is done.
+func (m mirror) awaitLeftBehind(ctx context.Context, s State) bool {
+	for retry.Sleep(ctx, 5*pollInterval) {
+		if _, is := m.leftBehind(s); is {
+			return true
+		}
+	}
+	return false
+}
+
 // outdateIfLeftBehind outdates a disk whose peer may have gone on writing. It reports whether it has done so.
 func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
-	if !m.record.Follows || !s.peerUnknown() || !s.Current() {
-		return false
-	}
-	since, leftBehind := m.cfg.LeftBehind()
+	since, leftBehind := m.leftBehind(s)
 	if !leftBehind {
 		return false
 	}
 	live, _ := m.settings(ctx, m.name)
 	if peerWaits := slices.Contains(live.values("fencing"), "resource-and-stonith"); peerWaits {
+		m.record.Follows = false
 		return false
 	}
 	if err := m.adm(ctx, "outdate", m.name); err != nil {

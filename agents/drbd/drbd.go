@@ -45,8 +45,8 @@ type Config struct {
 	Attribute  func(ctx context.Context, op resources.Op, name, value string, delay time.Duration) error
 	// Rollback returns a number that changes whenever this machine is found restored from a snapshot, or 0. It may be nil.
 	Rollback func() uint64
-	// LeftBehind reports whether an unreachable peer may have been serving clients, and since when. It may be nil.
-	LeftBehind func() (since time.Time, may bool)
+	// LeftBehind returns the last span in which an unreachable peer may have served clients; zero if there was none. It may be nil.
+	LeftBehind func() (from, until time.Time)
 	// Manages reports whether the cluster may change an instance. Only then are the disks compared. Nil means always.
 	Manages func(instance string) bool
 	Log     *slog.Logger // nil discards
@@ -67,7 +67,7 @@ func New(cfg Config) *Agent {
 		cfg.Rollback = func() uint64 { return 0 }
 	}
 	if cfg.LeftBehind == nil {
-		cfg.LeftBehind = func() (time.Time, bool) { return time.Time{}, false }
+		cfg.LeftBehind = func() (from, until time.Time) { return from, until }
 	}
 	if cfg.Manages == nil {
 		cfg.Manages = func(string) bool { return true }
@@ -283,6 +283,10 @@ func (m mirror) promote(ctx context.Context) error {
 			return err
 		}
 		m.reviseTrust(s)
+		if m.outdateIfLeftBehind(ctx, s) { // a monitor usually comes first
+			s = s.outdated()
+			m.report(ctx, s)
+		}
 		var options []string
 		if m.lossAccepted(s) {
 			options = []string{"--force"}

@@ -24,7 +24,7 @@ type fake struct {
 
 	attributes map[string]map[string]string // by node; the fake is a, and its peer b
 	rollback   uint64
-	leftBehind bool
+	peerServed time.Time     // see Config.LeftBehind
 	timeout    time.Duration // of an operation
 }
 
@@ -81,7 +81,7 @@ func newFake(t *testing.T, state string) *fake {
 			return nil
 		},
 		Rollback:   func() uint64 { return f.rollback },
-		LeftBehind: func() (time.Time, bool) { return time.Now().AddDate(100, 0, 0), f.leftBehind },
+		LeftBehind: func() (from, until time.Time) { return f.peerServed, f.peerServed },
 		Whole: func(context.Context, resources.Op, string) error {
 			f.whole++
 			return nil

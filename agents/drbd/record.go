@@ -33,6 +33,7 @@ type record struct {
 	Rollback  uint64      `json:"rollback,omitempty"` // the last [Config.Rollback] that has been acted on
 
 	Follows bool      `json:"follows,omitempty"` // the peer was primary when the two were last connected
+	Broke   time.Time `json:"broke,omitzero"`    // when the agent found the connection lost; zero while there is one
 	Apart   time.Time `json:"apart,omitzero"`    // since when the disks may differ; zero while they are in sync
 
 	Comparison comparison `json:"comparison,omitzero"`

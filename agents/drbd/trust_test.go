@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -232,24 +233,41 @@ func TestMonthlyComparisonIsSlowAndSilent(t *testing.T) {
 
 func TestStandbyThatIsLeftBehind(t *testing.T) {
 	for name, c := range map[string]struct {
-		before, fencing       string
-		leftBehind, outdating bool
+		before, fencing string
+		servedAgo       time.Duration
+		outdating       bool
 	}{
-		"cut off":              {standby, "resource-only", true, true},
-		"the peer lost power":  {standby, "resource-only", false, false},
-		"the peer's I/O waits": {standby, "resource-and-stonith", true, false},
-		"nobody was primary":   {together, "resource-only", true, false},
+		"cut off":                    {standby, "resource-only", 0, true},
+		"served until its power cut": {standby, "resource-only", time.Minute, false},
+		"the peer's I/O waits":       {standby, "resource-and-stonith", 0, false},
+		"nobody was primary":         {together, "resource-only", 0, false},
 	} {
 		f := newFake(t, c.before)
 		f.write("shown", "disk { fencing "+c.fencing+"; }")
 		f.runs("monitor", resources.OK)
-		f.leftBehind = c.leftBehind
 		f.write("state", lost)
+		f.does("monitor", resources.Degraded)
+		f.peerServed = time.Now().Add(-c.servedAgo)
 		f.does("monitor", resources.Degraded)
 		if f.called("outdate r0") != c.outdating || (f.score == -1) != c.outdating || f.attributes["a"]["drbd-r0-apart"] == "" {
 			t.Errorf("%s: want outdating %t; score %d, attributes %v", name, c.outdating, f.score, f.attributes["a"])
 		}
 	}
+}
+
+// The pair may find itself cut off only after DRBD has, and the confirmation may come before the next monitor.
+func TestLateEvidenceStopsThePromotion(t *testing.T) {
+	f := newStandby(t)
+	f.write("state", lost)
+	f.does("monitor", resources.Degraded)
+	f.peerServed = time.Now()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if !f.agent.Watch(ctx, resources.Op{Resource: "disk", Node: "a", Params: map[string]string{"drbd_resource": "r0"}}) {
+		t.Error("no monitor is triggered")
+	}
+	f.does("promote", resources.ErrGeneric)
+	f.expectCall("outdate r0")
 }
 
 func TestAcceptedLoss(t *testing.T) {

@@ -12,8 +12,9 @@ import (
 )
 
 // Watch implements resources.Watcher. It returns true as soon as DRBD reports a change, such as a lost connection, or the
-// cluster proves that a primary's peer is off. It must never change DRBD. The state may have changed since the last monitor,
-// and no event would report that. So Watch begins by updating the promotion score and, on a primary that is in sync, removing
+// cluster finds that a primary's peer is off, or that a standby's has gone on alone. It must never change DRBD.
+// The state may have changed since the last monitor, and no event would report that.
+// So Watch begins by updating the promotion score and, on a primary that is in sync, removing
 // the fencing constraint.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	defer func() {
@@ -52,19 +53,25 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	if s.Promoted() {
 		m.unfenceIfInSync(ctx, s)
 	}
-	if m.cfg.NodeDown == nil || !s.writesToPeer() {
+	var awaitCluster func(context.Context) bool
+	switch {
+	case m.cfg.NodeDown != nil && s.writesToPeer():
+		awaitCluster = m.awaitDeadPeer
+	case m.mayBeLeftBehind(s):
+		awaitCluster = func(ctx context.Context) bool { return m.awaitLeftBehind(ctx, s) }
+	default:
 		return awaitChange(lines)
 	}
 	watching, stop := context.WithCancel(ctx)
-	peerDead := make(chan bool)
+	fromCluster := make(chan bool)
 	go func() {
-		dead := m.awaitDeadPeer(watching)
+		news := awaitCluster(watching)
 		out.Close() // ends awaitChange
-		peerDead <- dead
+		fromCluster <- news
 	}()
 	changed := awaitChange(lines)
 	stop()
-	return <-peerDead || changed
+	return <-fromCluster || changed
 }
 
 // awaitChange returns true at DRBD's next event other than the call of a handler, and false if the events end first.

@@ -63,11 +63,11 @@ func (l *lateNode) rollback() uint64 {
 	return 0
 }
 
-func (l *lateNode) leftBehind() (since time.Time, may bool) {
+func (l *lateNode) leftBehind() (from, until time.Time) {
 	if n := l.node.Load(); n != nil {
 		return n.LeftBehind()
 	}
-	return time.Time{}, false
+	return from, until
 }
 
 // status returns the cluster's status, which is empty while there is no node.

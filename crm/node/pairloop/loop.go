@@ -92,6 +92,8 @@ type Loop struct {
 	beacons     beaconConfig
 	cables      cables
 	stale       pair.StaleWatch
+	// peerMayHaveServed is the time of the last survey for which [pair.Survey.PeerMayServe] held.
+	peerMayHaveServed time.Time
 	findings
 
 	loopState

@@ -14,14 +14,14 @@ func (p *Loop) Rollback() uint64 {
 	return p.marks.Rollback
 }
 
-// LeftBehind reports whether a peer that is out of reach may have been serving clients, and since when at the latest.
-func (p *Loop) LeftBehind() (since time.Time, may bool) {
+// LeftBehind returns the last span in which a peer that was out of reach may have served clients; zero if there was none.
+func (p *Loop) LeftBehind() (from, until time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if at, paused := p.stale.PausedAt(); paused {
-		return time.Now().Add(at - p.cfg.Clock()), true
+		return time.Now().Add(at - p.cfg.Clock()), time.Now()
 	}
-	return time.Now(), p.survey.PeerMayServe(p.lastPrecheck())
+	return p.peerMayHaveServed, p.peerMayHaveServed
 }
 
 // noteRollback records that this machine was restored from a snapshot. The caller holds p.mu.

@@ -115,6 +115,9 @@ func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Set
 		p.changeIfActive(ctx, func() {
 			p.cfg.Wire.SetProxies(g.IgnoredMACs(probes, settings.Takeover))
 			p.survey = s
+			if s.PeerMayServe(p.lastPrecheck()) {
+				p.peerMayHaveServed = time.Now()
+			}
 			p.beacons = after.beaconConfig(p.cfg.Name, peer)
 		})
 		if !wake.Sleep(ctx, pause) {
