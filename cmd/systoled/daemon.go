@@ -278,6 +278,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.metricsSource), Realtime: realtime, Stop: func(cause string) { stop(cleanStop(cause)) },
 	}
+	c.AlertLedger = alerts.LedgerFile(filepath.Join(d.dir.StorePath(), "alerts"))
 	if d.guard != nil {
 		c.Guard, c.FlushGuard = d.guard, d.guard.Flush
 		c.Timing.GiveUp = max(c.Timing.GiveUp, d.guard.Bound())

@@ -12,7 +12,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/problem"
-	"systole/crm/view/incident"
+	"systole/crm/service/alerts"
 )
 
 // This file is the loop of the problem monitor: it finds problems twice a second, and announces those that are new or
@@ -97,14 +97,36 @@ func (l *problemMonitor) run(ctx context.Context) {
 		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
 		leftToDC := func(p problem.Problem) bool { return inCIB(p) && role != leading }
 		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), leftToDC), time.Now())
+		situation := alerts.Situation{At: time.Now(), Announced: l.book.Announced(), Changed: changes, Found: l.book.Open()}
 		l.mu.Unlock()
-		if changes != nil {
-			l.history.events.CatchUp()
-			before := l.withServices(l.history.events.OpenProblems())
-			l.notifier.Announce(incident.Update{At: time.Now(), Before: before, Changed: changes, Open: l.shown(found)})
-		}
+		l.notifier.Announce(l.withContext(situation, role, absent, found))
 		l.history.announce(ctx, changes, role != cutOff)
 	}
+}
+
+// withContext adds to a situation what the alerts need beside the book. found includes problems that other nodes announce.
+func (l *problemMonitor) withContext(s alerts.Situation, role responsibility, absent []string, found []problem.Problem) alerts.Situation {
+	s.Absent = absent
+	if role != cutOff {
+		s.DC = l.store.DC().Leader
+	}
+	s.Responsible = func(p problem.Problem) bool {
+		switch {
+		case p.SeenBy == l.name:
+			return true
+		case role != leading:
+			return false
+		case inCIB(p), !slices.Contains(command.NodeNames(l.cib()), p.SeenBy): // a removed node never ends its problems
+			return true
+		}
+		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)
+	}
+	s.History = func() []problem.Problem {
+		l.history.events.CatchUp()
+		return l.withServices(l.history.events.OpenProblems())
+	}
+	s.Shown = func() []problem.Problem { return l.shown(found) }
+	return s
 }
 
 // lost returns the nodes that an administrator might be asked to confirm as off.

@@ -62,6 +62,8 @@ type testNode struct {
 	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
 
+	ledger          memoryLedger
+	alertsFail      atomic.Bool           // this machine does not reach the recipients
 	journal         events.Storage        // of its next daemon; may be nil
 	watchdogRideOut atomic.Int64          // what its device may add
 	watchdogStuck   atomic.Bool           // the device takes no new timeout
@@ -407,7 +409,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
-		Alerts:  n.c.reported(n.name),
+		Alerts: n.deliverAlert, AlertLedger: &n.ledger,
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
 		FlushGuard: n.flushGuard, Deputy: n.note, Wire: testWire{n}, Events: n.journal,

@@ -115,6 +115,8 @@ type Config struct {
 	Outlived func(prefix string) map[string]func(context.Context) error
 	// Alerts runs one alert program (crm/service/alerts); nil means no alerts.
 	Alerts func(context.Context, alerts.Call) error
+	// AlertLedger keeps across a restart of the daemon which problems the alerts have delivered. With nil, only other nodes know.
+	AlertLedger alerts.Storage
 	// Events keeps the history of events across a restart of the daemon. With nil, the other nodes are asked for it.
 	Events events.Storage
 	// Directors asks all nodes for their IPVS directors; may be nil.

@@ -72,7 +72,7 @@ func New(cfg Config) (*Node, error) {
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
-		t.Known = n.lastKnown
+		t.Known, t.Storage = n.lastKnown, cfg.AlertLedger
 		t.DC = func() bool { return st.DC().Active }
 	}
 	n.connect(recorder, forDriver, marks)
@@ -197,6 +197,9 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	}
 	n.api.problemMonitor = &problemMonitor{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
 		view: n.api.overview, history: history, notifier: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
+	if n.alerts != nil {
+		n.alerts.Peers = alertPeers{n.name, n.store.Servers, fences.peers}
+	}
 	joinChecker := &joinChecker{name: n.name, timing: n.timing, store: n.store,
 		fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), blockers: map[string]blocker{}}
 	n.api.overview.joinChecker = joinChecker

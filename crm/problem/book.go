@@ -223,6 +223,17 @@ func (b *Book) Open() (all []Problem) {
 	return all
 }
 
+// Announced returns the last announcement of each problem that has not been announced as over.
+func (b *Book) Announced() (all []Problem) {
+	for _, e := range b.entries {
+		if e.announced != nil {
+			all = append(all, *e.announced)
+		}
+	}
+	slices.SortFunc(all, Compare)
+	return all
+}
+
 // Merge returns the problems that a node displays: those that it has found itself, plus information from the open announcements.
 // These add the start times, the DC's failed fencing attempts, and problems that only another node can detect, if
 // isPresent(node).

@@ -49,7 +49,9 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 		if c.IsBuiltin() {
 			deliver = builtins[c.Path].deliver
 		}
-		rawErr = deliver(ctx, c)
+		if rawErr = c.logins.paused(c); rawErr == nil {
+			rawErr = deliver(ctx, c)
+		}
 		if rawErr != nil {
 			return resources.Result{Reason: rawErr.Error()}
 		}
@@ -58,6 +60,10 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	switch {
 	case r.Reason == "":
 		return nil
+	case isA[passwordError](rawErr):
+		return passwordError{errors.New(r.Reason)}
+	case isA[permanentError](rawErr):
+		return permanentError{errors.New(r.Reason)}
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("timed out after %v: %s", cmp.Or(c.Timeout, DefaultTimeout), r.Reason)
 	}

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/status"
-	"systole/crm/view/incident"
 )
 
 // Call is one delivery: an event and the target that is to receive it.
@@ -21,6 +21,18 @@ type Call struct {
 	Later   []Event // further events for the same mail
 	Cluster string
 	Number  uint64 // this node's sequence number of the alert
+	// Connected is to be called when a connection is open, before anything is written. An error ends the attempt. It may be nil.
+	Connected func() error
+
+	logins *logins // may be nil
+	isTest bool    // an administrator has asked for it
+}
+
+func (c Call) checkConnection() error {
+	if c.Connected == nil {
+		return nil
+	}
+	return c.Connected()
 }
 
 func (c Call) events() []Event { return append([]Event{c.Event}, c.Later...) }
@@ -41,6 +53,7 @@ const (
 // before calling Run. As under Pacemaker 2.1.5, alert programs run on every node for node and fencing events, and on the affected
 // node for resource events. Only the DC sends attribute events and the built-in types such as mail. A new DC repeats what its
 // predecessor may not have sent. An event that only one node knows of, such as a real server's failure, is sent by that node.
+// Problems are not queued for the built-in types; see [Dispatcher.Announce].
 type Dispatcher struct {
 	Node, Cluster string
 	// Deliver makes one delivery attempt. Its context carries the alert's timeout.
@@ -51,39 +64,44 @@ type Dispatcher struct {
 	// Known returns the node's newest CIB, even before Began is true.
 	Known func() *cib.CIB
 	Log   *slog.Logger
+	// Peers and Storage keep the record of delivered problems beyond this run of the daemon. Each may be nil.
+	Peers   Peers
+	Storage Storage
 
-	mu      sync.Mutex // guards inbox and failing; the goroutine of Run owns the other fields
+	problems problemState
+	logins   logins
+	number   atomic.Uint64 // the last Call.Number
+
+	mu      sync.Mutex // guards this group of fields; the goroutine of Run owns the next
 	inbox   []input
 	wakeup  chan struct{}
-	failing map[string]error // the error of the last attempt, by target ID
+	failing map[string]error        // the error of the last attempt, by target ID
+	queues  map[string]*targetQueue // by target ID
 
 	last    *cib.CIB // the last CIB processed; nil until Began is true
 	index   catalog.Index
-	indexed *cib.Element            // the configuration from which index was read
-	held    []Event                 // events that the DC is to send, kept for holdTime
-	number  uint64                  // the last Call.Number
-	queues  map[string]*targetQueue // by target
+	indexed *cib.Element // the configuration from which index was read
+	held    []Event      // events that the DC is to send, kept for holdTime
 	wait    sync.WaitGroup
 }
 
-// input is one item of the inbox: a new CIB, events that are not in the CIB, or an update of the problems.
+// input is one item of the inbox: a new CIB, or events that are not in the CIB.
 type input struct {
 	cib    *cib.CIB
 	events []Event
-	update incident.Update
 }
 
 type targetQueue struct {
 	mu      sync.Mutex
 	waiting []Call
-	busy    bool          // a goroutine is draining the queue
-	dropped int           // calls lost to a full queue, and not logged yet
-	urgent  chan struct{} // ends the pause between two mails
+	busy    bool // a goroutine is draining the queue
+	dropped int  // calls lost to a full queue, and not logged yet
 }
 
 // NewDispatcher returns an idle Dispatcher. Set its exported fields, and then call Run.
 func NewDispatcher() *Dispatcher {
-	return &Dispatcher{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{}}
+	return &Dispatcher{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{},
+		problems: problemState{ledger: Ledger{}, senders: map[string]*sender{}, unsaved: make(chan struct{}, 1), unshared: make(chan struct{}, 1)}}
 }
 
 // Observe queues a new version of the CIB. It never blocks.
@@ -91,13 +109,6 @@ func (t *Dispatcher) Observe(c *cib.CIB) { t.post(input{cib: c}) }
 
 // Notify queues an event that only this node knows of. It never blocks.
 func (t *Dispatcher) Notify(e Event) { t.post(input{events: []Event{e}}) }
-
-// Announce queues problems that have opened or ended. It never blocks, and does nothing on a nil Dispatcher.
-func (t *Dispatcher) Announce(u incident.Update) {
-	if t != nil {
-		t.post(input{update: u})
-	}
-}
 
 // post adds an item to the inbox. If the inbox is full, events are dropped, but the newest CIB is always kept.
 func (t *Dispatcher) post(item input) {
@@ -114,13 +125,25 @@ func (t *Dispatcher) post(item input) {
 	wake.Nudge(t.wakeup)
 }
 
-// Run delivers alerts until ctx is done. Then it cancels the running deliveries and drops the queued ones.
+// Run delivers alerts until ctx is done. Then it cancels the running deliveries and drops the queued events.
 func (t *Dispatcher) Run(ctx context.Context) {
+	var saving sync.WaitGroup
+	deliveriesEnded := make(chan struct{})
+	if t.Storage != nil {
+		t.loadLedger()
+		saving.Go(func() { t.saveLedger(deliveriesEnded) })
+	}
+	t.wait.Go(func() { t.shareLedger(ctx) })
 	for {
 		select {
 		case <-ctx.Done():
 			ended := make(chan struct{})
-			go func() { t.wait.Wait(); close(ended) }()
+			go func() {
+				t.wait.Wait()
+				close(deliveriesEnded)
+				saving.Wait()
+				close(ended)
+			}()
 			select {
 			case <-ended:
 			case <-time.After(shutdownTimeout): // a write to a hung disk cannot be cancelled
@@ -136,13 +159,14 @@ func (t *Dispatcher) Run(ctx context.Context) {
 			t.process(item, time.Now())
 		}
 		t.dispatch(ctx)
+		t.startSenders(ctx)
 	}
 }
 
 // process derives the events from one inbox item, and queues those that this node must send.
 func (t *Dispatcher) process(item input, now time.Time) {
-	if item.update.Changed != nil {
-		t.announce(item.update, now)
+	if len(item.events) > 0 && item.events[0].Kind == Problem {
+		t.queueForAgents(item.events, now)
 		return
 	}
 	events := item.events
@@ -195,16 +219,13 @@ func (t *Dispatcher) process(item input, now time.Time) {
 	}
 }
 
-// announce reports problems. A mail target gets incidents (groups of related problems); any other target gets each problem.
-func (t *Dispatcher) announce(u incident.Update, now time.Time) {
+// queueForAgents queues announcements of problems for the alert agents.
+func (t *Dispatcher) queueForAgents(announcements []Event, now time.Time) {
 	for _, to := range Targets(t.Known().Configuration(), now) {
-		selected := u.Only(to.wantsProblem)
-		if !to.batches() {
-			for _, p := range selected.Changed {
-				t.queue(to, problemEvent(t.Node, p, u.At))
+		for _, e := range announcements {
+			if !to.IsBuiltin() && to.wantsProblem(e.Problem) {
+				t.queue(to, e)
 			}
-		} else if e, worthMail := incidentEvent(t.Node, selected); worthMail {
-			t.queue(to, e)
 		}
 	}
 }
@@ -232,13 +253,8 @@ func (t *Dispatcher) queueForTargets(targets []Target, e Event, mine func(Target
 
 // queue appends a call to the target's queue, or counts it as dropped if the queue is full.
 func (t *Dispatcher) queue(to Target, e Event) {
-	t.number++
-	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
-	q := t.queues[c.ID]
-	if q == nil {
-		q = &targetQueue{urgent: make(chan struct{}, 1)}
-		t.queues[c.ID] = q
-	}
+	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number.Add(1)}
+	q := t.queueOf(to)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) >= maxWaiting {
@@ -248,13 +264,42 @@ func (t *Dispatcher) queue(to Target, e Event) {
 	q.waiting = append(q.waiting, c)
 }
 
+func (t *Dispatcher) queueOf(to Target) *targetQueue {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.queues[to.ID] == nil {
+		t.queues[to.ID] = &targetQueue{}
+	}
+	return t.queues[to.ID]
+}
+
+// takeWaiting empties the queue of a target that combines events in one mail. For any other target it returns nothing.
+func (t *Dispatcher) takeWaiting(to Target) (waiting []Call) {
+	if !to.batches() {
+		return nil
+	}
+	q := t.queueOf(to)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	waiting, q.waiting = q.waiting, nil
+	return waiting
+}
+
+// putBack returns the calls of takeWaiting to the front of their queue.
+func (t *Dispatcher) putBack(to Target, calls []Call) {
+	q := t.queueOf(to)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(calls, q.waiting...)
+	wake.Nudge(t.wakeup)
+}
+
 // dispatch starts a goroutine for each non-empty queue that has none. Events that were queued together share a mail.
 func (t *Dispatcher) dispatch(ctx context.Context) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range t.queues {
 		q.mu.Lock()
-		if slices.ContainsFunc(q.waiting, func(c Call) bool { return c.Kind == Problem }) {
-			wake.Nudge(q.urgent)
-		}
 		if !q.busy && len(q.waiting) > 0 {
 			q.busy = true
 			t.wait.Go(func() { t.drainQueue(ctx, q) })
@@ -278,9 +323,8 @@ func (t *Dispatcher) drainQueue(ctx context.Context, q *targetQueue) {
 			for _, later := range q.waiting {
 				c.Later = append(c.Later, later.Event)
 			}
-			q.waiting, q.urgent = nil, make(chan struct{}, 1)
+			q.waiting = nil
 		}
-		urgent := q.urgent
 		q.mu.Unlock()
 		if dropped > 0 {
 			t.Log.Warn("alerts dropped: the queue is full", "alert", c.Alert, "recipient", c.ID, "count", dropped)
@@ -289,7 +333,7 @@ func (t *Dispatcher) drainQueue(ctx context.Context, q *targetQueue) {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)
 		}
 		if c.batches() {
-			wake.Doze(ctx, mailInterval, urgent)
+			wake.Sleep(ctx, mailInterval)
 		}
 	}
 }

@@ -1,7 +1,8 @@
 // Package alerts notifies people and programs of cluster events, as configured in the alerts section of the CIB.
 //
 // [Between] derives the events from two versions of the CIB, and [Targets] reads the configured recipients. Both are
-// pure. [Dispatcher] follows one node's CIB and owns the queues. [Deliverer] runs alert agents and implements the
+// pure. [Dispatcher] follows one node's CIB and owns the queues of events, and the [Ledger] of the problems that each recipient
+// has received (DESIGN.md). [Deliverer] runs alert agents and implements the
 // built-in types: mail, webhook, snmp and file.
 //
 // Neither the replicated log nor a recovery ever waits for an alert. Events are sent in the order of the CIB's

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/mail"
 	"net/netip"
 	"net/smtp"
+	"net/textproto"
 	"os"
 	"regexp"
 	"strings"
@@ -94,14 +96,32 @@ func hostPort(given, defaultPort string) (host, port string, err error) {
 	return host, port, err
 }
 
-// sendMail delivers a "mail" alert over SMTP. A password is sent without TLS only over the loopback interface.
+// sendMail delivers a "mail" alert. A reply of the class 5xx is final (RFC 5321, 4.2.1).
 func sendMail(ctx context.Context, c Call) error {
+	err := speakSMTP(ctx, c)
+	if isFinalReply(err) && !isA[passwordError](err) {
+		return permanentError{err}
+	}
+	return err
+}
+
+func isFinalReply(err error) bool {
+	reply, ok := errors.AsType[*textproto.Error](err)
+	return ok && reply.Code/100 == 5
+}
+
+// speakSMTP hands one mail to the server. A password is sent without TLS only over the loopback interface.
+func speakSMTP(ctx context.Context, c Call) error {
 	host, port, err := server(c.Target)
 	if err != nil {
 		return err
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 	if err != nil {
+		return err
+	}
+	if err := c.checkConnection(); err != nil {
+		conn.Close()
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -132,7 +152,14 @@ func sendMail(ctx context.Context, c Call) error {
 		}
 	}
 	if name := c.Params["user"]; name != "" {
-		if err := login(s, ehlo, local, name, c.Params["password"]); err != nil {
+		err := c.logins.try(ctx.Done(), c, func() error {
+			err := login(s, ehlo, local, name, c.Params["password"])
+			if isFinalReply(err) {
+				return passwordError{err}
+			}
+			return err
+		})
+		if err != nil {
 			return fmt.Errorf("cannot log in at %s: %w", host, err)
 		}
 	}

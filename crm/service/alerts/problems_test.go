@@ -27,6 +27,13 @@ func over(p problem.Problem) problem.Problem {
 	return p
 }
 
+// situation is that of a DC that finds and has announced the open problems, and announces changed just now.
+func situation(open []problem.Problem, changed ...problem.Problem) Situation {
+	all := func() []problem.Problem { return open }
+	return Situation{At: time.Now(), Announced: open, Found: open, Changed: changed, DC: "a", History: all, Shown: all,
+		Responsible: func(problem.Problem) bool { return true }}
+}
+
 func TestSubjectIsTheWorst(t *testing.T) {
 	started, failed := Event{Kind: Resource, Task: "start", Resource: "cache", Node: "a", Desc: "ok"}, Event{Kind: Resource, Task: "start", Resource: "db", Node: "a", Desc: "error", RC: 1}
 	of := func(p problem.Problem, open ...problem.Problem) Event {
@@ -68,9 +75,9 @@ func TestOnlyProblems(t *testing.T) {
 		synctest.Wait()
 		dc.Store(false)
 		both := []problem.Problem{down, offline}
-		dispatcher.Announce(incident.Update{Changed: both, Open: both})
+		dispatcher.Announce(situation(both, both...))
 		time.Sleep(time.Second)
-		dispatcher.Announce(incident.Update{Before: both, Changed: []problem.Problem{over(down)}, Open: both[1:]})
+		dispatcher.Announce(situation(both[1:], over(down)))
 		synctest.Wait()
 		if want := []string{"m1 " + down.Summary, "m1 " + over(down).String()}; !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
@@ -90,13 +97,16 @@ func TestUndelivered(t *testing.T) {
 			return l.deliver(ctx, c)
 		}
 		dispatcher.Observe(state0(t, people, state("a", `crmd="online"`, "")))
-		dispatcher.Announce(incident.Update{Changed: []problem.Problem{down}, Open: []problem.Problem{down}})
-		time.Sleep(5 * time.Hour)
+		synctest.Wait()
+		dispatcher.Announce(situation([]problem.Problem{down}, down))
+		time.Sleep(50 * time.Hour)
 		if got := dispatcher.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
 			t.Errorf("while the server is down: %v", got)
 		}
 		dispatcher.Observe(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
-		time.Sleep(retryInterval + time.Second)
+		synctest.Wait()
+		dispatcher.Announce(situation([]problem.Problem{down}))
+		synctest.Wait()
 		if got := dispatcher.Undelivered(); got != nil || len(l.all()) != 1 {
 			t.Errorf("after the correction: %v, and heard %q", got, l.all())
 		}

@@ -6,41 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"systole/crm/consensus/wake"
 	"systole/crm/problem"
 )
 
-// This file retries failed deliveries, and reports a failing alert as a problem, because nobody would notice it otherwise.
+// This file retries failed deliveries of events, and reports a failing alert as a problem, because nobody would notice it otherwise.
 
 const (
 	// retryInterval is the pause before a built-in type is tried again. The network may be what has just failed.
 	retryInterval = 10 * time.Second
 	// maxRetryAfter bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
 	maxRetryAfter = 5 * time.Minute
-	// problemRetryPeriod is how long a problem is retried. The mail server may be down for the same reason as the site.
-	problemRetryPeriod = 24 * time.Hour
 )
 
-// deliver delivers c. A program runs once; a built-in type is retried until the alert's timeout, or for problemRetryPeriod
-// if c has a problem. Delays that the receiver requests extend the deadline, by up to maxRetryAfter in total.
+// deliver delivers c. A program runs once; a built-in type is retried until the alert's timeout, unless it is refused
+// for good. Delays that the receiver requests extend the deadline, by up to maxRetryAfter in total.
 func (t *Dispatcher) deliver(ctx context.Context, c Call) error {
 	deadline, extensionLeft := time.Now().Add(c.timeLimit()), maxRetryAfter
-	if c.IsBuiltin() && slices.ContainsFunc(c.events(), func(e Event) bool { return e.Kind == Problem }) {
-		deadline = time.Now().Add(problemRetryPeriod)
-	}
+	c.logins = &t.logins
 	for {
 		attempt, cancel := context.WithTimeout(ctx, min(c.timeLimit(), time.Until(deadline)))
-		err := t.Try(attempt, c)
+		err := t.Deliver(attempt, c)
+		t.recordAttempt(attempt, c.ID, err)
 		cancel()
 		wait := retryInterval
 		if b, ok := errors.AsType[busyError](err); ok && extensionLeft > 0 {
 			wait = min(max(b.wait, time.Second), extensionLeft)
 			deadline, extensionLeft = deadline.Add(wait), extensionLeft-wait
 		}
-		if err == nil || !c.IsBuiltin() {
+		if err == nil || !c.IsBuiltin() || isA[permanentError](err) {
 			return err
 		}
 		if !wake.Sleep(ctx, min(wait, time.Until(deadline))) || !time.Now().Before(deadline) {
@@ -66,23 +62,37 @@ func (t *Dispatcher) currentTarget(id string) (Target, bool) {
 	return Target{}, false
 }
 
-// Try makes one attempt to deliver a call, and records the outcome for [Dispatcher.Undelivered].
+// Try makes one attempt to deliver an administrator's test, and records the outcome for [Dispatcher.Undelivered].
 func (t *Dispatcher) Try(ctx context.Context, c Call) error {
+	c.logins, c.isTest = &t.logins, true
 	err := t.Deliver(ctx, c)
-	if _, busy := errors.AsType[busyError](err); busy || errors.Is(ctx.Err(), context.Canceled) {
-		return err
+	t.recordAttempt(ctx, c.ID, err)
+	if err == nil {
+		t.retryAfterTest(c.Target)
 	}
-	t.recordAttempt(c.ID, err)
 	return err
 }
 
-func (t *Dispatcher) recordAttempt(target string, err error) {
+// recordAttempt notes whether a target works. A busy recipient and a cancelled attempt say nothing about that.
+func (t *Dispatcher) recordAttempt(ctx context.Context, target string, err error) {
+	if !isA[busyError](err) && !errors.Is(ctx.Err(), context.Canceled) {
+		t.setFailure(target, err)
+	}
+}
+
+func (t *Dispatcher) setFailure(target string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.failing[target] = err
 	if err == nil {
 		delete(t.failing, target)
 	}
+}
+
+func (t *Dispatcher) isFailing(target string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.failing[target] != nil
 }
 
 // Undelivered returns a problem for each target to which the last attempt has failed. A nil Dispatcher has none.
@@ -96,7 +106,7 @@ func (t *Dispatcher) Undelivered() (all []problem.Problem) {
 	for id, err := range failing {
 		to, configured := t.currentTarget(id)
 		if !configured {
-			t.recordAttempt(id, nil)
+			t.setFailure(id, nil)
 			continue
 		}
 		p := problem.Problem{Kind: problem.Undelivered, Subject: id, SeenBy: t.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,

@@ -50,7 +50,7 @@ const (
 	authUnsupported = 504
 )
 
-// login authenticates with the first mechanism that the server offers and supports. A rejected password is not tried again. An
+// login authenticates with the first mechanism that the server offers and supports. After a refusal it tries no other. An
 // eavesdropper can recover the password from all of them, even CRAM-MD5, so TLS is required unless the server is local.
 func login(s *smtp.Client, ehlo string, local bool, user, password string) error {
 	if _, encrypted := s.TLSConnectionState(); !encrypted && !local {

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf16"
 
 	"systole/crm/redact"
 )
@@ -30,6 +32,10 @@ const maxAnswer = 500
 
 // postWebhook delivers a "webhook" alert as a JSON POST. No error contains the URL, which may itself be a secret.
 func postWebhook(ctx context.Context, c Call) error {
+	return c.logins.try(ctx.Done(), c, func() error { return post(ctx, c) })
+}
+
+func post(ctx context.Context, c Call) error {
 	body, err := webhookBody(c)
 	if err != nil {
 		return err
@@ -43,8 +49,19 @@ func postWebhook(ctx context.Context, c Call) error {
 	if a := c.Params["authorization"]; a != "" {
 		r.Header.Set("Authorization", a)
 	}
+	dial := func(_ context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		if err := c.checkConnection(); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		return conn, nil
+	}
 	client := http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, DialContext: dial, ForceAttemptHTTP2: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	answer, err := client.Do(r)
@@ -60,6 +77,12 @@ func postWebhook(ctx context.Context, c Call) error {
 	busy := answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable
 	if wait, hasDelay := retryAfter(answer.Header, time.Now()); hasDelay && busy {
 		return busyError{err, wait}
+	}
+	switch status := answer.StatusCode; {
+	case status == http.StatusUnauthorized && accountOf(c) != "":
+		return passwordError{err}
+	case status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests:
+		return permanentError{err}
 	}
 	return err
 }
@@ -110,11 +133,27 @@ func fillTemplate(template string, facts map[string]string) ([]byte, error) {
 	return json.Marshal(replaced(doc, strings.NewReplacer(pairs...)))
 }
 
+// maxChatText is the longest text that all chat services in the manual accept, in UTF-16 code units. The limit is Discord's.
+const maxChatText = 2000
+
+// fitChat cuts the middle out of a text that is too long for a chat. A problem begins with its summary and ends with its remedy.
+func fitChat(text string) string {
+	const gap, tail = " … ", maxChatText / 4
+	units := utf16.Encode([]rune(text))
+	if len(units) <= maxChatText {
+		return text
+	}
+	head := maxChatText - tail - len([]rune(gap))
+	return string(utf16.Decode(units[:head])) + gap + string(utf16.Decode(units[len(units)-tail:]))
+}
+
 // replaced applies r to every string value in a decoded JSON document, in place.
 func replaced(v any, r *strings.Replacer) any {
 	switch v := v.(type) {
 	case string:
-		return r.Replace(v)
+		if filled := r.Replace(v); filled != v {
+			return fitChat(filled)
+		}
 	case []any:
 		for i := range v {
 			v[i] = replaced(v[i], r)

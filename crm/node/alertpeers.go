@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"systole/crm/consensus/store"
+	"systole/crm/service/alerts"
+)
+
+// This file carries the requests that the alerts of two nodes send each other; see crm/service/alerts/DESIGN.md.
+
+const (
+	pathAlertLedger = "/rpc/alert-ledger"
+	pathAlertRelay  = "/rpc/alert-relay"
+)
+
+// alertPeers implements alerts.Peers.
+type alertPeers struct {
+	name    string
+	servers func() []store.Server
+	rpc     caller
+}
+
+func (p alertPeers) Names() (others []string) {
+	for _, s := range p.servers() {
+		if s.Node != p.name {
+			others = append(others, s.Node)
+		}
+	}
+	return others
+}
+
+func (p alertPeers) Exchange(ctx context.Context, node string, own alerts.Ledger) (theirs alerts.Ledger, err error) {
+	err = p.rpc.call(ctx, node, pathAlertLedger, own, &theirs)
+	if errors.Is(err, errUnknownRequest) {
+		return nil, errors.ErrUnsupported
+	}
+	return theirs, err
+}
+
+func (p alertPeers) Relay(ctx context.Context, node string, m alerts.Message) (a alerts.Attempt, err error) {
+	err = p.rpc.call(ctx, node, pathAlertRelay, m, &a)
+	return a, err
+}
+
+func (n *Node) routeAlerts(mux *http.ServeMux) {
+	if n.alerts == nil {
+		return
+	}
+	mux.Handle("POST "+pathAlertLedger, handle(func(_ *http.Request, theirs alerts.Ledger) (int, any) {
+		return http.StatusOK, n.alerts.MergeLedger(theirs)
+	}))
+	mux.Handle("POST "+pathAlertRelay, handle(func(r *http.Request, m alerts.Message) (int, any) {
+		return http.StatusOK, n.alerts.DeliverForPeer(r.Context(), m)
+	}))
+}

@@ -1,0 +1,246 @@
+package alerts
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"systole/crm/problem"
+)
+
+// This file is the record of what each recipient has received, and its comparison with the open problems. It is pure.
+
+// Ledger has the receipts by recipient (see Target.ledgerKey), and then by the problem's ID. Nodes exchange and store it as JSON.
+type Ledger map[string]map[string]receipt
+
+// receipt is what one recipient knows of one problem.
+type receipt struct {
+	// Problem is the version that State is about. If it is over, nothing is left to send.
+	Problem problem.Problem `json:"problem"`
+	State   receiptState    `json:"state"`
+	// Order decides which of two nodes' receipts counts. A delivery sets it to the time in microseconds. Other changes only
+	// count it up, so that they never hide a delivery of which this node has not heard yet.
+	Order int64     `json:"order"`
+	At    time.Time `json:"at"` // of the last change
+	// Settings are the alert's attributes at the time of a refusal, as a digest.
+	Settings string `json:"settings,omitempty"`
+}
+
+type receiptState string
+
+const (
+	pending   receiptState = "pending"   // the recipient does not have it
+	uncertain receiptState = "uncertain" // the recipient may have it
+	received  receiptState = "received"
+	refused   receiptState = "refused" // the recipient has refused it for good
+)
+
+// receiptLifetime is how long the receipts of ended problems and of deleted recipients are kept.
+const receiptLifetime = 7 * 24 * time.Hour
+
+// ledgerKey names a recipient. It changes with the address, which it does not reveal: a webhook's URL is a secret.
+func (t Target) ledgerKey() string { return t.ID + " " + digest(t.Path, t.Recipient) }
+
+func (t Target) settingsDigest() string { return digest(fmt.Sprintf("%q", t.Params)) }
+
+func digest(parts ...string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+func (l Ledger) put(recipient string, r receipt) {
+	if l[recipient] == nil {
+		l[recipient] = map[string]receipt{}
+	}
+	if p := r.Problem; p.Over() { // only its identity and times are needed from now on
+		r.Problem = problem.Problem{Kind: p.Kind, Subject: p.Subject, SeenBy: p.SeenBy, Since: p.Since, Until: p.Until}
+	}
+	l[recipient][r.Problem.ID()] = r
+}
+
+// note changes a receipt without a delivery.
+func (l Ledger) note(recipient string, p problem.Problem, state receiptState, now time.Time) {
+	order := l[recipient][p.ID()].Order + 1
+	if state == pending { // the node that has announced a problem knows better than one that has only found it in the history
+		order++
+	}
+	l.put(recipient, receipt{Problem: p, State: state, Order: order, At: now})
+}
+
+// record notes the result of a message about some problems.
+func (l Ledger) record(to Target, problems []problem.Problem, state receiptState, now time.Time) {
+	key := to.ledgerKey()
+	for _, p := range problems {
+		earlier := l[key][p.ID()]
+		hasOpening := earlier.State != pending && !earlier.Problem.Over()
+		if state == uncertain && (hasOpening || p.Over()) {
+			continue // the recipient may still have only the earlier version, so the difference must remain
+		}
+		r := receipt{Problem: p, State: state, Order: max(earlier.Order+1, now.UnixMicro()), At: now}
+		if state == refused {
+			r.Settings = to.settingsDigest()
+		}
+		l.put(key, r)
+	}
+}
+
+// merge takes over the later receipts of another ledger, and reports whether there were any.
+func (l Ledger) merge(other Ledger) (changed bool) {
+	for recipient, receipts := range other {
+		for _, r := range receipts {
+			if r.Order > l[recipient][r.Problem.ID()].Order {
+				l.put(recipient, r)
+				changed = true
+			}
+		}
+	}
+	return changed
+}
+
+func (l Ledger) clone() Ledger {
+	out := Ledger{}
+	for recipient, receipts := range l {
+		out[recipient] = maps.Clone(receipts)
+	}
+	return out
+}
+
+// expire deletes the old receipts of ended problems, and of recipients that are not among the targets.
+func (l Ledger) expire(targets []Target, now time.Time) {
+	for recipient, receipts := range l {
+		configured := slices.ContainsFunc(targets, func(to Target) bool { return to.ledgerKey() == recipient })
+		maps.DeleteFunc(receipts, func(_ string, r receipt) bool {
+			return (r.Problem.Over() || !configured) && now.Sub(r.At) > receiptLifetime
+		})
+		if len(receipts) == 0 {
+			delete(l, recipient)
+		}
+	}
+}
+
+// open returns the problems whose end some recipient has yet to get, or will never need. A problem may occur more than once.
+func (l Ledger) open() (all []problem.Problem) {
+	for _, receipts := range l {
+		for _, r := range receipts {
+			if !r.Problem.Over() {
+				all = append(all, r.Problem)
+			}
+		}
+	}
+	return all
+}
+
+// problemSet holds problems by their IDs.
+type problemSet map[string]problem.Problem
+
+func setOf(problems []problem.Problem) problemSet {
+	set := problemSet{}
+	for _, p := range problems {
+		set[p.ID()] = p
+	}
+	return set
+}
+
+func (s problemSet) has(id string) bool {
+	_, ok := s[id]
+	return ok
+}
+
+// wanted is what the recipients should know, as far as this node is responsible for it.
+type wanted struct {
+	announced problemSet // open according to this node's announcements
+	fresh     problemSet // those that it has announced just now
+	// sendable are the announced problems that are really found now, and those that a DC of release 1.4.0 has taken over.
+	sendable problemSet
+	ended    map[string]time.Time // by ID, when a problem with an open receipt has ended
+	// endedByOlderDC are the IDs of problems whose end a DC of release 1.4.0 has sent.
+	endedByOlderDC map[string]bool
+}
+
+// follow gives each announced problem a receipt, and closes those that need no message. It reports whether it has changed any.
+func (l Ledger) follow(to Target, w wanted, now time.Time) (changed bool) {
+	key := to.ledgerKey()
+	for id, p := range w.announced {
+		r, known := l[key][id]
+		endWasSent := known && !p.Since.After(r.Problem.Until) // by another node, while this one was away
+		switch {
+		case !to.wantsProblem(p), known && !r.Problem.Over():
+			continue
+		case w.fresh.has(id), endWasSent && w.sendable.has(id):
+			l.note(key, p, pending, now)
+		case endWasSent:
+			continue
+		default:
+			l.note(key, p, uncertain, now)
+		}
+		changed = true
+	}
+	for id, r := range l[key] {
+		_, ended := w.ended[id]
+		neverSent := ended && r.State == pending
+		if !r.Problem.Over() && (neverSent || w.endedByOlderDC[id]) {
+			r.Problem.Until = now
+			l.note(key, r.Problem, received, now)
+			changed = true
+		}
+	}
+	return changed
+}
+
+// due returns the difference for one recipient: the problems to send as open or as over, the worst first.
+func (l Ledger) due(to Target, w wanted) (due []problem.Problem) {
+	for id, r := range l[to.ledgerKey()] {
+		until, ended := w.ended[id]
+		p, sendable := w.sendable[id]
+		switch {
+		case r.Problem.Over():
+		case ended && r.State != pending:
+			r.Problem.Until = until
+			due = append(due, r.Problem)
+		case sendable && to.wantsProblem(p) && r.lacks(p, to):
+			due = append(due, p)
+		}
+	}
+	slices.SortFunc(due, problem.Compare)
+	return due
+}
+
+// lacks reports whether the recipient needs a message about p, which is the present version of the receipt's problem.
+func (r receipt) lacks(p problem.Problem, to Target) bool {
+	switch {
+	case r.State == pending, r.State == uncertain:
+		return true
+	case r.State == refused && r.Settings != to.settingsDigest():
+		return true
+	}
+	return p.Graver(r.Problem) || p.Severity != r.Problem.Severity
+}
+
+// known returns the open problems that a recipient has received. Of those in the history, it adds the ones without a receipt,
+// which a node of release 1.4.0 has sent.
+func (l Ledger) known(to Target, history []problem.Problem) (known []problem.Problem) {
+	receipts := l[to.ledgerKey()]
+	for _, r := range receipts {
+		if r.State == received && !r.Problem.Over() {
+			known = append(known, r.Problem)
+		}
+	}
+	for _, p := range history {
+		if _, has := receipts[p.ID()]; !has {
+			known = append(known, p)
+		}
+	}
+	slices.SortFunc(known, problem.Compare)
+	return known
+}
+
+// forgetRefusals makes the open problems that a recipient has refused due again.
+func (l Ledger) forgetRefusals(to Target, now time.Time) {
+	for _, r := range l[to.ledgerKey()] {
+		if r.State == refused && !r.Problem.Over() {
+			l.note(to.ledgerKey(), r.Problem, pending, now)
+		}
+	}
+}

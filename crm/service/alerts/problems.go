@@ -1,0 +1,413 @@
+package alerts
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/consensus/wake"
+	"systole/crm/problem"
+	"systole/crm/view/incident"
+	"systole/crm/view/lists"
+)
+
+// This file sends problems to the built-in types. It compares what is open with the ledger, and runs one goroutine for each
+// recipient that lacks something. DESIGN.md has the rules.
+
+const (
+	// vanishTime is how long a problem with an open receipt must be missing to count as over, if this node has not seen its end.
+	vanishTime = 10 * time.Second
+	// reunionTime is how long a waiting message is held back when a node is reachable again.
+	reunionTime = 10 * time.Second
+	// maxTimeoutFactor bounds how far the alert's timeout grows for a recipient that takes a message but is slow to confirm it.
+	maxTimeoutFactor = 4
+)
+
+// Situation is what a node knows of the problems at one moment. To announce a problem is to record it in the history of events.
+type Situation struct {
+	At time.Time
+	// Announced are the open problems that this node has announced, or has taken over from the history.
+	Announced []problem.Problem
+	// Changed are the announcements of this moment, including the ends.
+	Changed []problem.Problem
+	// Found are the problems that this node is responsible for and finds now, whether or not they are announced.
+	Found []problem.Problem
+	// Responsible reports whether it is for this node to announce the end of a problem.
+	Responsible func(problem.Problem) bool
+	// DC is the DC's name, or "". Absent are the offline nodes, if this node is the DC.
+	DC     string
+	Absent []string
+	// History returns the problems that any node has announced as open, and Shown those that "crm health" lists. Both may be slow.
+	History, Shown func() []problem.Problem
+}
+
+// problemState is the part of a Dispatcher that sends problems.
+type problemState struct {
+	mu           sync.Mutex // guards all but the channels; never held during a request or a write
+	ledger       Ledger
+	situation    Situation
+	targets      []Target // those of a built-in type
+	wanted       wanted
+	missingSince map[string]time.Time // by ID, the problems with an open receipt that are neither announced nor found
+	senders      map[string]*sender   // the running ones, by ledger key
+	peers        map[string]peerState // as of the last exchange
+	reunited     time.Time            // when a silent node last answered again
+
+	unsaved, unshared chan struct{} // signal a change of the ledger
+}
+
+// Announce takes the present situation, which the caller must pass again and again. It never waits, and does nothing on a nil
+// Dispatcher. Alert agents get the changes once; the built-in types get whatever they lack.
+func (t *Dispatcher) Announce(s Situation) {
+	if t == nil {
+		return
+	}
+	var announcements []Event
+	for _, p := range s.Changed {
+		announcements = append(announcements, problemEvent(t.Node, p, s.At))
+	}
+	if announcements != nil {
+		t.post(input{events: announcements})
+	}
+	ps := &t.problems
+	ps.mu.Lock()
+	before, open := ps.situation, ps.ledger.open()
+	ps.situation = s
+	dcIsOlder := ps.peers[s.DC] == olderRelease
+	ps.mu.Unlock()
+	if s.DC != before.DC || !slices.Equal(s.Absent, before.Absent) {
+		wake.Nudge(ps.unshared)
+	}
+	var targets []Target
+	if len(s.Announced) > 0 || len(open) > 0 { // otherwise nothing can be due, and an idle node need not read its alerts
+		targets = t.builtinTargets()
+	}
+	var history problemSet
+	if dcIsOlder && len(open) > 0 {
+		history = setOf(s.History())
+	}
+
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.targets = targets
+	ps.updateWanted(open)
+	if history != nil {
+		ps.wanted.addOlderDC(open, history)
+	}
+	for _, to := range targets {
+		if ps.ledger.follow(to, ps.wanted, s.At) {
+			ps.ledgerChanged()
+		}
+		switch running := ps.senders[to.ledgerKey()]; {
+		case running == nil && ps.ledger.due(to, ps.wanted) != nil:
+			wake.Nudge(t.wakeup)
+		case running != nil && running.settings != to.settingsDigest():
+			running.settings = to.settingsDigest()
+			wake.Nudge(running.retryNow)
+		}
+	}
+}
+
+func (t *Dispatcher) builtinTargets() []Target {
+	return lists.Filter(Targets(t.Known().Configuration(), time.Now()), Target.IsBuiltin)
+}
+
+func (ps *problemState) ledgerChanged() {
+	wake.Nudge(ps.unsaved)
+	wake.Nudge(ps.unshared)
+}
+
+// updateWanted derives what the recipients should know from the situation. open are the problems with an open receipt.
+func (ps *problemState) updateWanted(open []problem.Problem) {
+	s, found := ps.situation, setOf(ps.situation.Found)
+	w := wanted{announced: setOf(s.Announced), fresh: setOf(s.Changed), sendable: problemSet{}, ended: map[string]time.Time{}}
+	for id, announced := range w.announced {
+		switch now, isFound := found[id]; {
+		case !isFound || now.Severity != announced.Severity: // the next announcement is about to say so
+		case now.Handling == announced.Handling:
+			w.sendable[id] = now // its text is more recent
+		default:
+			w.sendable[id] = announced
+		}
+	}
+	missingSince := map[string]time.Time{}
+	for _, p := range open {
+		id := p.ID()
+		if w.announced.has(id) || found.has(id) || !s.Responsible(p) {
+			continue
+		}
+		since, wasMissing := ps.missingSince[id]
+		if !wasMissing {
+			since = s.At
+		}
+		missingSince[id] = since
+		observerSpeaksForItself := ps.peers[p.SeenBy] != silent // it is offline for the cluster, but still answers
+		switch until, hadEnded := ps.wanted.ended[id]; {
+		case w.fresh[id].Over():
+			w.ended[id] = w.fresh[id].Until
+		case hadEnded:
+			w.ended[id] = until
+		case s.At.Sub(since) >= vanishTime && !observerSpeaksForItself:
+			w.ended[id] = since
+		}
+	}
+	ps.wanted, ps.missingSince = w, missingSince
+}
+
+// addOlderDC allows for a DC of release 1.4.0, which takes all that is in the history for delivered, and sends the ends itself.
+func (w *wanted) addOlderDC(open []problem.Problem, history problemSet) {
+	w.endedByOlderDC = map[string]bool{}
+	for _, p := range open {
+		switch id := p.ID(); {
+		case p.SeenBy != "": // not the DC's
+		case !history.has(id):
+			w.endedByOlderDC[id] = true
+		case history[id].Severity == p.Severity && history[id].Handling == p.Handling: // else that DC has sent a later version
+			w.sendable[id] = p
+		}
+	}
+}
+
+// sender delivers problems to one recipient, until it lacks nothing.
+type sender struct {
+	*Dispatcher
+	key      string        // in the ledger
+	settings string        // the digest of the alert's attributes; guarded by problemState.mu
+	retryNow chan struct{} // ends the pause after a failure
+
+	began, exchanged time.Time // the first and the last exchange of ledgers
+	failures         int       // failed rounds in a row
+	timeoutFactor    int
+	via              string // the node that has delivered the last message
+}
+
+// startSenders starts a sender for each recipient that lacks something and has none.
+func (t *Dispatcher) startSenders(ctx context.Context) {
+	ps := &t.problems
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, to := range ps.targets {
+		if key := to.ledgerKey(); ps.senders[key] == nil && ps.ledger.due(to, ps.wanted) != nil {
+			s := &sender{Dispatcher: t, key: key, settings: to.settingsDigest(), retryNow: make(chan struct{}, 1), timeoutFactor: 1, via: t.Node}
+			ps.senders[key] = s
+			t.wait.Go(func() { s.run(ctx) })
+		}
+	}
+}
+
+func (s *sender) run(ctx context.Context) {
+	defer func() {
+		s.problems.mu.Lock()
+		defer s.problems.mu.Unlock()
+		delete(s.problems.senders, s.key)
+	}()
+	for ctx.Err() == nil {
+		s.refresh(ctx)
+		to, due := s.due()
+		if len(due) == 0 {
+			return
+		}
+		pause := s.reunionLeft()
+		if pause <= 0 {
+			pause = s.send(ctx, to, due)
+		}
+		if pause > 0 {
+			wake.Doze(ctx, pause, s.retryNow)
+		}
+	}
+}
+
+// refresh fetches the other nodes' receipts, unless it has just done so.
+func (s *sender) refresh(ctx context.Context) {
+	if time.Since(s.exchanged) < exchangeTimeout {
+		return
+	}
+	s.exchange(ctx)
+	s.exchanged = time.Now()
+	if s.began.IsZero() {
+		s.began = s.exchanged
+	}
+}
+
+// reunionLeft returns how long to hold a message back, because a node has become reachable while it was waiting.
+func (s *sender) reunionLeft() time.Duration {
+	s.problems.mu.Lock()
+	defer s.problems.mu.Unlock()
+	if !s.problems.reunited.After(s.began) {
+		return 0
+	}
+	return reunionTime - time.Since(s.problems.reunited)
+}
+
+// due returns the recipient as it is configured now, and what it lacks. The problem of its own failure comes only when nothing
+// else is due, because any other delivery ends that problem.
+func (s *sender) due() (Target, []problem.Problem) {
+	ps := &s.problems
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	i := slices.IndexFunc(ps.targets, func(to Target) bool { return to.ledgerKey() == s.key })
+	if i < 0 {
+		return Target{}, nil
+	}
+	to := ps.targets[i]
+	due := ps.ledger.due(to, ps.wanted)
+	others := lists.Filter(due, func(p problem.Problem) bool { return p.Over() || !s.isOwnFailure(to, p) })
+	if len(others) > 0 || !s.isFailing(to.ID) {
+		return to, others
+	}
+	return to, due
+}
+
+func (t *Dispatcher) isOwnFailure(to Target, p problem.Problem) bool {
+	return p.Kind == problem.Undelivered && p.Subject == to.ID && p.SeenBy == t.Node
+}
+
+// endsOwnFailure reports whether a message says only that this node can deliver to the recipient again.
+func (t *Dispatcher) endsOwnFailure(to Target, due []problem.Problem) bool {
+	return len(due) == 1 && due[0].Over() && t.isOwnFailure(to, due[0])
+}
+
+// send delivers one message about due problems, records the result, and returns how long to pause.
+func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) time.Duration {
+	if !to.batches() { // take turns, so that a message on which the server fails holds up no other
+		due = []problem.Problem{due[s.failures%len(due)]}
+	}
+	event, worthSending := s.compose(to, due)
+	if !worthSending {
+		s.record(to, due, received)
+		return 0
+	}
+	waiting := s.takeWaiting(to) // a mail takes along the events that wait for the next one
+	m := Message{Recipient: s.key, Timeout: to.timeLimit() * time.Duration(s.timeoutFactor), Number: s.number.Add(1)}
+	for _, c := range waiting {
+		m.Events = append(m.Events, c.Event)
+	}
+	m.Events = append(m.Events, event)
+
+	result := s.deliverSomewhere(ctx, to, m, due)
+	if result.Outcome != delivered {
+		s.putBack(to, waiting)
+	}
+	switch result.Outcome {
+	case delivered:
+		s.record(to, due, received)
+		s.failures = 0
+		return 0
+	case rejected:
+		s.Log.Warn("alert refused", "alert", to.Alert, "recipient", to.ID, "event", event.Text(), "err", result.Error)
+		s.record(to, due, refused)
+		return 0
+	case outdated:
+		return 0
+	case unconfirmed:
+		s.record(to, due, uncertain)
+		s.timeoutFactor = min(2*s.timeoutFactor, maxTimeoutFactor)
+	case busy:
+		return min(max(result.RetryAfter, time.Second), maxRetryAfter)
+	}
+	s.failures++
+	return retryInterval
+}
+
+// compose returns the event for due problems. A mail is about incidents, and is needless if earlier mails cover the problems.
+func (s *sender) compose(to Target, due []problem.Problem) (e Event, worthSending bool) {
+	if !to.batches() {
+		return problemEvent(s.Node, due[0], time.Now()), true
+	}
+	ps := &s.problems
+	ps.mu.Lock()
+	situation := ps.situation
+	ps.mu.Unlock()
+	history, shown := lists.Filter(situation.History(), to.wantsProblem), lists.Filter(situation.Shown(), to.wantsProblem)
+	isShown := setOf(shown)
+	for _, p := range due { // Shown is evaluated later than the difference, and may have lost one
+		if !p.Over() && !isShown.has(p.ID()) {
+			shown = append(shown, p)
+		}
+	}
+	ps.mu.Lock()
+	known := ps.ledger.known(to, history)
+	ps.mu.Unlock()
+	isKnown := setOf(known)
+	for _, p := range due { // an end closes an incident, also if the opening was refused or is uncertain
+		if p.Over() && !isKnown.has(p.ID()) {
+			p.Until = time.Time{}
+			known = append(known, p)
+		}
+	}
+	return incidentEvent(s.Node, incident.Update{At: time.Now(), Before: known, Changed: due, Open: shown})
+}
+
+func (s *sender) record(to Target, problems []problem.Problem, state receiptState) {
+	s.problems.mu.Lock()
+	defer s.problems.mu.Unlock()
+	s.problems.ledger.record(to, problems, state, time.Now())
+	s.problems.ledgerChanged()
+}
+
+// deliverSomewhere tries the nodes of one round, until one delivers the message or it is clear that none should try.
+func (s *sender) deliverSomewhere(ctx context.Context, to Target, m Message, due []problem.Problem) (worst Attempt) {
+	worst.Outcome = failed
+	for _, node := range s.route() {
+		var a Attempt
+		switch {
+		case !s.stillDue(due) && worst.Outcome == failed:
+			return Attempt{Outcome: outdated}
+		case node == s.Node:
+			a = s.deliverHere(ctx, to, m, due)
+		default:
+			a = s.deliverThrough(ctx, node, m)
+		}
+		switch a.Outcome {
+		case delivered:
+			s.via = node
+			return a
+		case busy, badPassword, outdated:
+			return a
+		case rejected, unconfirmed:
+			worst = a
+		}
+		if s.endsOwnFailure(to, due) { // only a delivery from this node would show that it is true
+			break
+		}
+	}
+	return worst
+}
+
+// deliverHere makes this node's attempt, and records a failure as this node's problem.
+func (s *sender) deliverHere(ctx context.Context, to Target, m Message, due []problem.Problem) Attempt {
+	a, err := s.attempt(ctx, to, m, func() bool {
+		if s.failures > 0 { // this connection may be the first sign that the network is back
+			s.exchanged = time.Time{}
+		}
+		s.refresh(ctx)
+		return s.stillDue(due) && s.reunionLeft() <= 0
+	})
+	switch {
+	case a.Outcome == outdated:
+	case a.Outcome == rejected && s.endsOwnFailure(to, due): // if that opened the problem again, the two messages could alternate for ever
+	default:
+		s.recordAttempt(ctx, to.ID, err)
+	}
+	return a
+}
+
+// stillDue reports whether the recipient still lacks all of some problems.
+func (s *sender) stillDue(problems []problem.Problem) bool {
+	_, due := s.due()
+	now := setOf(due)
+	return !slices.ContainsFunc(problems, func(p problem.Problem) bool { return !now.has(p.ID()) || now[p.ID()].Over() != p.Over() })
+}
+
+// retryAfterTest sends at once what a recipient lacks or has refused, now that a test has reached it.
+func (t *Dispatcher) retryAfterTest(to Target) {
+	ps := &t.problems
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.ledger.forgetRefusals(to, time.Now())
+	ps.ledgerChanged()
+	if running := ps.senders[to.ledgerKey()]; running != nil {
+		wake.Nudge(running.retryNow)
+	}
+}
