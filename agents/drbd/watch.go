@@ -65,9 +65,9 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	watching, stop := context.WithCancel(ctx)
 	fromCluster := make(chan bool)
 	go func() {
-		news := awaitCluster(watching)
+		found := awaitCluster(watching)
 		out.Close() // ends awaitChange
-		fromCluster <- news
+		fromCluster <- found
 	}()
 	changed := awaitChange(lines)
 	stop()
