@@ -417,3 +417,19 @@ func BenchmarkFirstProbes(b *testing.B) {
 		}
 	}
 }
+
+func TestFailCountsAreForgottenWithTheHistory(t *testing.T) {
+	c, err := cib.ParseCIB([]byte(`<cib admin_epoch="0" epoch="1" num_updates="0" validate-with="pacemaker-3.9"><configuration><crm_config/>
+<nodes><node id="1" uname="a"/></nodes><resources/><constraints/></configuration><status><node_state id="1" uname="a">
+<transient_attributes id="1"><instance_attributes id="s"><nvpair id="f" name="fail-count-r#monitor_10000" value="1"/>
+<nvpair id="p" name="pingd" value="1"/></instance_attributes></transient_attributes><lrm id="1"/></node_state></status></cib>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range ForgetAll("1", Entry{}) {
+		c, _ = Apply(c, e)
+	}
+	if r := RecordOf(c, "a"); r.Attribute("fail-count-r#monitor_10000") != "" || r.Attribute("pingd") == "" || strings.Contains(c.Status().String(), "<lrm") {
+		t.Errorf("%s", c.Status())
+	}
+}

@@ -182,7 +182,7 @@ type Cleanup struct {
 	// FailedOnly keeps the history of resources without a failure ("cleanup"). If it is false, all history is deleted
 	// ("refresh").
 	FailedOnly bool `json:"failed_only,omitempty"`
-	// FailuresOnly clears failcounts and leaves the history (crm_failcount -D).
+	// FailuresOnly clears failcounts and leaves the rest of the history.
 	FailuresOnly bool `json:"failures_only,omitempty"`
 }
 

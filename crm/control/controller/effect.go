@@ -28,8 +28,12 @@ type NodeState struct{ command.NodeUpdate }
 // Pending records operations that are about to be ordered.
 type Pending struct{ Orders []Order }
 
-// ForgetFailures clears the fail counts of a resource on a node.
-type ForgetFailures struct{ Node, Resource string }
+// ForgetFailures clears the fail counts of a resource on a node. With Probe, it deletes the history too, so that the resource is
+// probed: the cleared record may be the only one of a failure that is newer than the plan.
+type ForgetFailures struct {
+	Node, Resource string
+	Probe          bool
+}
 
 // Silenced records resources of a silent node as stopped, because the expiry of its lease has made them harmless. The
 // records are the same as those of ordinary stops.

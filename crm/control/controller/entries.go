@@ -33,7 +33,7 @@ func Entries(ch Change, template command.Entry) []command.Entry {
 			IntervalMS: ch.Interval.Milliseconds(), Key: ch.Key, Status: int(resources.StatusCancelled), RC: int(resources.CodeNone)}}
 	case ForgetFailures:
 		e.Kind = command.KindCleanup
-		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, FailuresOnly: true}
+		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, FailedOnly: ch.Probe, FailuresOnly: !ch.Probe}
 	case ForgetHistory:
 		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, template)}
 	case Attributes:

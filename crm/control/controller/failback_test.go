@@ -15,7 +15,9 @@ func TestNothingMovesToANodeBeforeItIsProbed(t *testing.T) {
 	s.apply(command.Entry{Kind: command.KindCIB, Time: s.now, Change: &command.Change{Ops: []command.Op{
 		{Kind: cib.OpReplace, Section: "constraints", Data: "<constraints/>"},
 	}}})
-	s.apply(command.ForgetAll(command.NodeID(s.cib, "b"), command.Entry{Time: s.now}))
+	for _, e := range command.ForgetAll(command.NodeID(s.cib, "b"), command.Entry{Time: s.now}) {
+		s.apply(e)
+	}
 	s.elect("a", "b")
 	isStop := func(line string) bool { return strings.HasPrefix(line, "order stop") }
 	if !slices.Contains(s.lines, "order monitor p b") || slices.ContainsFunc(s.lines, isStop) {

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"systole/crm/transition"
 	"systole/resources"
@@ -124,12 +125,23 @@ func (c *Controller) startCluster(r *run, a *transition.Action) {
 		ch := ForgetFailures{Node: a.Node}
 		if a.Resource != nil {
 			ch.Resource = a.Resource.ID
+			ch.Probe = !r.actsOn(ch.Resource, a.Node)
 		}
 		c.proposeAction(r, a, ch)
 	default:
 		c.log(Warn, "skipping an unknown action in the transition", "action", describe(a), "task", a.Task)
 		c.confirm(r, a.ID, transition.ActionFailed)
 	}
+}
+
+// actsOn reports whether the plan stops, starts or reloads a resource on a node. Its result then takes the place of a probe, which
+// would hide from the scheduler that the resource still runs with its old parameters.
+func (r *run) actsOn(resource, node string) bool {
+	return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
+		a := s.Action
+		isChange := a.Task == string(resources.ActionStop) || a.Task == string(resources.ActionStart) || strings.HasPrefix(a.Task, "reload")
+		return isChange && a.Node == node && a.Resource != nil && a.Resource.ID == resource
+	})
 }
 
 // orderShutdown orders a node to leave. It returns false while that must wait for the node's probes: a resource that

@@ -183,7 +183,7 @@ func (p *Loop) forgetEntries(c *cib.CIB) (entries []command.Entry) {
 	if !r.Online && !rightlySilent {
 		entries = command.NodeUpdate{Node: p.cfg.Name, NodeID: id, Standing: command.Standing{Online: true, Expected: true}}.Entries(p.entry(""))
 	}
-	return append(entries, command.ForgetAll(id, p.entry("")))
+	return append(entries, command.ForgetAll(id, p.entry(""))...)
 }
 
 // reprobeTargets returns the entries that make the DC probe the targets of this machine's live migrations. Only this
