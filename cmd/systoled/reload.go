@@ -88,11 +88,15 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 	}
 }
 
-// prepareRestart waits until the DC allows this node to restart, and returns an error if the installed binary could not start.
+// prepareRestart waits until the DC allows this node to restart, and returns an error if the installed binary could not start,
+// or could not read the store.
 // The wait may be long, so the binary is checked both before and after it.
 func (d *daemon) prepareRestart(ctx context.Context) error {
 	if err := d.checkInstalledBinary(ctx); err != nil {
 		return err
+	}
+	if err := d.node.CheckStore(); err != nil {
+		return fmt.Errorf("the new daemon would not start: %w", err)
 	}
 	if err := d.node.Restart(ctx, restartPause); err != nil {
 		return err

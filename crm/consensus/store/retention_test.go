@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -119,5 +120,41 @@ func TestDamagedSnapshotWithoutLog(t *testing.T) {
 				t.Errorf("opened with %v", err)
 			}
 		})
+	}
+}
+
+func TestRereadFindsWhatWouldStopTheNextStart(t *testing.T) {
+	dir := grown(t, 2)
+	s, stop := solo(t, dir, nil)
+	defer stop()
+	active(t, s)
+	const marker = "MARKERMARKER"
+	if _, err := s.Propose(t.Context(), set("x", marker)); err != nil {
+		t.Fatal(err)
+	}
+	damage(t, dir, "state.bin", 1) // the older snapshot and the log make up for it
+	if err := s.Reread(); err != nil {
+		t.Fatal(err)
+	}
+
+	path := filepath.Join(dir, logFile)
+	content, readErr := os.ReadFile(path)
+	f, openErr := os.OpenFile(path, os.O_WRONLY, 0)
+	if err := errors.Join(readErr, openErr); err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for at := range content {
+		if bytes.HasPrefix(content[at:], []byte(marker)) {
+			if _, err := f.WriteAt([]byte("L"), int64(at)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := s.Reread(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v", err)
+	}
+	if _, err := s.Propose(t.Context(), set("x", "goes on")); err != nil {
+		t.Errorf("the store has stopped: %v", err)
 	}
 }
