@@ -27,8 +27,10 @@ import (
 	"systole/crm/control/division"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/readiness"
 	"systole/crm/redact"
+	"systole/crm/scheduler/placement"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 	"systole/crm/status"
@@ -43,7 +45,7 @@ func standaloneCommand() *shell.Command {
 		Name: "standalone", Args: "show | start | stop [SERVICE] [--yes]", Min: 1, Max: 2,
 		Shows: shell.ShowsSeparately(clusterStandalone, standaloneSteps),
 		Short: "Show, start or stop services on this machine, while systoled is stopped",
-		Long: "The command uses the configuration that this node has stored, and without a name all its services. " +
+		Long: "The command uses the configuration that this node has stored, and without a name all services that may run on it. " +
 			"Nothing is monitored, and nothing keeps another machine from starting the same service. " +
 			"A start is refused while another host answers for a virtual IP; crm -F overrides that.",
 		Flags:   func(fs *pflag.FlagSet) { fs.Bool("yes", false, "confirm that no other machine runs the service") },
@@ -159,11 +161,13 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 		return nil, exit.Errorf(exit.Unimplemented, "nothing was started: a farm needs the cluster; repair systoled")
 	}
 	var ids, known []string
+	barred := barredOn(s, node)
 	for _, service := range catalog.Read(s) {
 		known = append(known, service.Name)
 		for _, r := range service.Primitives() {
 			chosen := len(names) == 0 || slices.Contains(names, service.Name)
-			wanted := verb == "stop" || !s.IsDisabled(r.Index)
+			isNamed := len(names) > 0 // a name overrules a ban, as when the other machine is the one that is broken
+			wanted := verb == "stop" || !s.IsDisabled(r.Index) && (isNamed || !barred[r.BaseID])
 			if chosen && wanted && !slices.Contains(ids, r.BaseID) {
 				ids = append(ids, r.BaseID)
 			}
@@ -193,6 +197,41 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 		}
 	}
 	return ops, nil
+}
+
+// barredOn returns the primitives that a ban keeps from a node, or that lack their ticket, with all that depends on them.
+func barredOn(s *status.Status, node string) map[string]bool {
+	barred := map[string]bool{}
+	n, known := s.Node(node)
+	eligible := placement.Eligible(s)
+	for i := range s.Resources {
+		if r := &s.Resources[i]; known && r.Kind == model.Primitive && !eligible.Allows(r.Index, n.Index) {
+			barred[r.BaseID] = true
+		}
+	}
+	view := s.Evaluator().View
+	for dependency := range s.Source.Path("configuration", "constraints").Each("rsc_ticket") {
+		isGranted := slices.ContainsFunc(s.Tickets, func(t status.Ticket) bool { return t.ID == dependency.Get("ticket") && t.Granted && !t.Standby })
+		for e := range cib.All(dependency) {
+			id := e.Get("rsc")
+			if e.Name() == "resource_ref" {
+				id = e.ID()
+			}
+			if r, configured := view.Resource(id); configured && !isGranted {
+				for _, primitive := range division.PrimitivesIn(r.Resource) {
+					barred[primitive] = true
+				}
+			}
+		}
+	}
+	needs := division.Read(view).Needs
+	withDependents := maps.Clone(barred)
+	for id := range needs {
+		for needed := range needs.From(division.IDs{id: true}) {
+			withDependents[id] = withDependents[id] || barred[needed]
+		}
+	}
+	return withDependents
 }
 
 // withDependencies adds the dependencies of ids for a start. For a stop, it removes those that other services still need.

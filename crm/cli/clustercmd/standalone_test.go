@@ -9,7 +9,7 @@ import (
 )
 
 func TestStandaloneOps(t *testing.T) {
-	root, err := world.Parse(`node a
+	root, err := world.Parse(`@node a
 primitive ip ocf:systole:IPaddr2 params ip=192.0.2.10
 primitive db ocf:systole:mysql params test_passwd=hidden
 primitive fs ocf:systole:Filesystem params device=/dev/drbd0 directory=/srv
@@ -25,6 +25,12 @@ primitive six ocf:systole:IPaddr2 params ip=2001:db8::11
 colocation four-with-web inf: four webs
 colocation six-with-web inf: six webs
 primitive retired systemd:retired meta target-role=Stopped
+primitive banned systemd:banned
+location never banned -inf: a
+primitive abroad systemd:abroad
+rsc_ticket needs-it main-site: abroad
+primitive after-abroad systemd:later
+order later Mandatory: abroad after-abroad
 primitive power stonith:fence_ipmilan
 `)
 	if err != nil {
@@ -39,6 +45,7 @@ primitive power stonith:fence_ipmilan
 		"stop six":     "stop six",
 		"stop shop":    "stop ip, stop db, stop fs, stop disk",
 		"stop retired": "stop retired",
+		"start banned": "start banned",
 		"start typo":   "",
 	} {
 		words := strings.Fields(command)
