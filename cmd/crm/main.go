@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"systole/agents"
 	"systole/crm/cli"
@@ -24,7 +22,7 @@ func main() {
 	if ran, code := agents.RunChild(); ran { // one of the small processes of native agents
 		os.Exit(code)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilSignal()
 	code, agent := runAgent(ctx, os.Args)
 	if !agent {
 		code = run(ctx, os.Args)

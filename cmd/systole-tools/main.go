@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -38,7 +37,7 @@ func delayFirstGC() {
 	})
 }
 
-// lazySignalContext is a context that SIGINT and SIGTERM cancel, but that installs its handler only on first use. Until
+// lazySignalContext is a context like that of [cli.UntilSignal], but that installs its handler only on first use. Until
 // then a signal kills the process: most calls have nothing to clean up, and the handler costs two threads.
 type lazySignalContext struct {
 	context.Context
@@ -46,7 +45,7 @@ type lazySignalContext struct {
 }
 
 func signals() context.Context {
-	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, _ := cli.UntilSignal()
 	return ctx
 }
 

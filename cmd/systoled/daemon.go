@@ -58,6 +58,7 @@ import (
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
+	"systole/crm/service/restarter"
 	"systole/crm/service/rpc"
 	"systole/crm/service/secret"
 	"systole/crm/service/validate"
@@ -521,6 +522,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.firewall.keepClean(ctx, d.log) })
 	wait.Go(func() { d.superviseSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
+	wait.Go(func() { restarter.Restarter{CIB: d.node.CIB, Backend: d.node.Backend(), Log: d.log}.Run(ctx) })
 	wait.Go(func() { d.handleSignals(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.checkAdvertised(); err != nil {

@@ -29,8 +29,7 @@ func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Mo
 	}
 	out := replyOf(proposal{Reply: reply})
 	if reply.Code == exit.OK {
-		out.Notice = fmt.Sprintf("the change is in effect on %s only; it will apply to the whole cluster when %s is back or is known to be off, "+
-			"and is lost if %[1]s reboots before then", d.name, r.Report.Peer)
+		out.Notice = fmt.Sprintf("the change is in effect on %s only; it will apply to the whole cluster when %s is back or is known to be off", d.name, r.Report.Peer)
 	}
 	return out, nil
 }

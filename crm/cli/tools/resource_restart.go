@@ -2,14 +2,15 @@ package tools
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/cib"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"
@@ -38,12 +39,8 @@ func (a *resourceCall) wait(p *program) error {
 	return nil
 }
 
-// temporaryStop is the configuration change that stops a resource for a restart, and the change that undoes it.
-type temporaryStop struct {
-	apply, revert func(root *cib.Element) (*cib.Element, error)
-}
-
-// restart stops the resource through a configuration change, waits, and then undoes the change.
+// restart stops the resource with a mark in the configuration, and waits until it runs again. The daemons delete the mark, so
+// the resource starts again whatever becomes of this program.
 func (a *resourceCall) restart(p *program) error {
 	_, s, r, err := a.target(p)
 	if err != nil {
@@ -70,20 +67,30 @@ func (a *resourceCall) restart(p *program) error {
 	} else if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
 		stop = stopByBan(top.ID, a.node)
 	}
-	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, stop.apply); err != nil {
+	var marks []string
+	mark := func(root *cib.Element) (*cib.Element, error) {
+		marked, err := stop(root)
+		if err == nil {
+			marks = newMarks(root, marked)
+		}
+		return marked, err
+	}
+	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, mark); err != nil {
 		return err
 	}
+	if len(marks) == 0 {
+		return exit.Errorf(exit.TempFail, "%s is already being restarted", a.resource)
+	}
+	isMarked := func(now *status.Status) bool { return restart.Without(now.Source, marks) != now.Source }
 	p.Printf("Waiting for %s to stop\n", a.resource)
-	err = a.await(p, "stop", func(now *status.Status) string {
-		if a.running(now) > 0 {
+	notStopped := a.await(p, "stop", func(now *status.Status) string {
+		if isMarked(now) && a.running(now) > 0 {
 			return a.resource
 		}
 		return ""
 	})
-	// The resource must never be left stopped, even if the wait has failed or was interrupted.
-	_, _, revertErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, stop.revert)
-	if err != nil || revertErr != nil {
-		return errors.Join(revertErr, err)
+	if err := cmp.Or(notStopped, unmark(p, marks)); err != nil {
+		return err
 	}
 	p.Printf("Waiting for %s to start again\n", a.resource)
 	return a.await(p, "start again", func(now *status.Status) string { return a.notRestarted(s, now, top.ID) })
@@ -149,59 +156,51 @@ func (a *resourceCall) await(p *program, what string, unfinished func(*status.St
 	return nil
 }
 
-// stopByTargetRole sets target-role=Stopped on a resource, and on each member that has its own target-role.
-func stopByTargetRole(p *program, id string) temporaryStop {
-	type savedRole struct {
-		owner    string
-		at       change.Attr    // where target-role was set
-		previous []change.Found // its earlier value, if it had one
-	}
-	var changed []savedRole
-	return temporaryStop{
-		apply: func(root *cib.Element) (*cib.Element, error) {
-			changed = nil // the edit may be tried again
-			e, _ := change.Resource(root, id)
-			if e == nil {
-				return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
-			}
-			membersWithRole := overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role")
-			for _, ownerID := range append(membersWithRole, id) {
-				owner, _ := change.Resource(root, ownerID)
-				targetRole := change.ResourceAttr("meta_attributes", ownerID, "target-role")
-				at := targetRole.Target(effective.Read(root, p.now), owner, nil)
-				changed = append(changed, savedRole{ownerID, at, change.Find(owner, at)})
-				next, _, _ := change.Set(owner, at, "Stopped")
-				root = change.With(root, owner, next)
-			}
-			return root, nil
-		},
-		revert: func(root *cib.Element) (*cib.Element, error) {
-			for _, f := range changed {
-				owner, _ := change.Resource(root, f.owner)
-				if owner == nil { // deleted meanwhile
-					continue
-				}
-				next, _, _ := change.Delete(owner, f.at)
-				if len(f.previous) > 0 {
-					next, _, _ = change.Set(owner, f.at, f.previous[0].Value)
-				}
-				root = change.With(root, owner, next)
-			}
-			return root, nil
-		},
+// newMarks returns the marks of a restart that after has, and before does not.
+func newMarks(before, after *cib.Element) []string {
+	old := restart.Marks(before.Child("configuration"))
+	return slices.DeleteFunc(restart.Marks(after.Child("configuration")), func(id string) bool { return slices.Contains(old, id) })
+}
+
+// unmark returns when the marks are gone. It does not wait for a daemon to delete them, which would lengthen the outage, unless
+// an ACL leaves it no choice.
+func unmark(p *program, marks []string) error {
+	edit := func(root *cib.Element) (*cib.Element, error) { return restart.Without(root, marks), nil }
+	for {
+		_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, edit)
+		if exit.Of(err) != exit.InsufficientPriv || !wake.Sleep(p.Ctx, 200*time.Millisecond) {
+			return err
+		}
 	}
 }
 
-// stopByBan stops a clone on one node with a ban. The ban has its own ID, so that reverting it does not remove a user's ban. If
-// the tool is killed before it reverts, crm_resource --clear removes the ban.
-func stopByBan(clone, node string) temporaryStop {
-	ban := cib.New("rsc_location", "id", change.SanitizeID(change.BanID(clone, node)+"-restart"), "rsc", clone, "node", node, "score", "-INFINITY")
-	setBans := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {
-		return func(root *cib.Element) (*cib.Element, error) {
-			section := root.Path("configuration", "constraints")
-			others := slices.DeleteFunc(slices.Clone(section.Children()), func(e *cib.Element) bool { return e.ID() == ban.ID() })
-			return change.With(root, section, section.WithChildren(append(others, bans...)...)), nil
+// marker is an edit that stops a resource for a restart.
+type marker func(root *cib.Element) (*cib.Element, error)
+
+// stopByTargetRole marks a resource, and each member that has its own target-role.
+func stopByTargetRole(p *program, id string) marker {
+	return func(root *cib.Element) (*cib.Element, error) {
+		e, _ := change.Resource(root, id)
+		if e == nil {
+			return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
 		}
+		membersWithRole := overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role")
+		for _, ownerID := range append(membersWithRole, id) {
+			owner, _ := change.Resource(root, ownerID)
+			root = change.With(root, owner, restart.WithStop(owner))
+		}
+		return root, nil
 	}
-	return temporaryStop{apply: setBans(ban), revert: setBans()}
+}
+
+// stopByBan stops a clone on one node.
+func stopByBan(clone, node string) marker {
+	ban := restart.Ban(change.SanitizeID(change.BanID(clone, node)), clone, node)
+	return func(root *cib.Element) (*cib.Element, error) {
+		section := root.Path("configuration", "constraints")
+		if section.Find(ban.ID()) != nil {
+			return root, nil
+		}
+		return change.With(root, section, section.Append(ban)), nil
+	}
 }

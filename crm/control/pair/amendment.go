@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/control/division"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 	"systole/crm/model"
 )
@@ -58,6 +59,9 @@ func (all Amendments) with(a Amendment) Amendments {
 
 // Amend returns all plus the amendments that turn the CIB before into after. It fails if the change needs the peer.
 func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
+	if isRestart, err := s.checkRestart(before, after, now); isRestart {
+		return all, err
+	}
 	if !cib.Equal(s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
 		return nil, ErrNeedsPeer
 	}
@@ -71,7 +75,14 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 	if len(changes) == 0 {
 		return nil, ErrNeedsPeer
 	}
+	// The peer takes over what falls silent here, and cannot know that it was stopped on purpose.
+	own, _ := s.primitives(is.View)
+	peerMayTake := is.movable(takeover, s.Peer)
+	maps.DeleteFunc(peerMayTake, func(id string, _ bool) bool { return !own[id] })
 	for _, a := range changes {
+		if id, taken := a.stopsAny(is, peerMayTake); taken {
+			return nil, fmt.Errorf("the stop would not last: with two-node-takeover=%s, %s may start %s", takeover, s.Peer, id)
+		}
 		if a.Resource != "" && all.index(a) < 0 { // an accepted amendment can always be changed again
 			if err := s.checkEffective(is, a, changes); err != nil {
 				return nil, err
@@ -80,6 +91,40 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 		all = all.with(a)
 	}
 	return all, nil
+}
+
+// checkRestart reports whether a change only begins or ends a restart, and why that is refused. It needs no amendment, because a
+// restart ends with the branch.
+func (s Scope) checkRestart(before, after *cib.CIB, now time.Time) (isRestart bool, _ error) {
+	had, has := restart.Marks(before.Configuration()), restart.Marks(after.Configuration())
+	was, is := restart.Finished(before.Root()), restart.Finished(after.Root())
+	if slices.Equal(had, has) || !cib.Equal(was.Child("configuration"), is.Child("configuration")) || !cib.Equal(before.Status(), after.Status()) {
+		return false, nil
+	}
+	if ends := !slices.ContainsFunc(has, func(id string) bool { return !slices.Contains(had, id) }); ends {
+		return true, nil
+	}
+	marked := readDependencies(effective.Read(after.Root(), now))
+	changes := s.differences(effective.Read(before.Root(), now), marked.View)
+	for _, a := range changes {
+		if err := s.checkEffective(marked, a, changes); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
+}
+
+// stopsAny returns one of some primitives that the amendment stops.
+func (a Amendment) stopsAny(d dependencies, some ids) (id string, stops bool) {
+	r, configured := d.View.Resource(a.Resource)
+	if !configured || a.Name != targetRole || effective.ParseRole(a.Value) != effective.RoleStopped {
+		return "", false
+	}
+	inside := division.PrimitivesIn(r.Resource)
+	if i := slices.IndexFunc(inside, func(id string) bool { return some[id] }); i >= 0 {
+		return inside[i], true
+	}
+	return "", false
 }
 
 // checkEffective returns an error if the amended resource is neither this machine's own nor one that it takes over. A

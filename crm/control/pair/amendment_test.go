@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"systole/crm/cib"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 )
 
@@ -22,6 +23,8 @@ func TestWhatABranchAmends(t *testing.T) {
 		{"a", Nothing, app + "params x=1 meta target-role=Stopped", "needs both nodes"},
 		{"a", Nothing, app + "meta target-role=Stopped priority=1", "needs both nodes"},
 		{"a", Addresses, app + "meta is-managed=false", "{app is-managed  false}"},
+		{"a", Addresses, app + "meta target-role=Stopped", "{app target-role  Stopped}"},
+		{"a", Everything, app + "meta target-role=Stopped", "the stop would not last"},
 		{"a", Everything, app + "meta maintenance=true", "both nodes must know"},
 		{"b", Nothing, "clone dbs db meta promotable=true target-role=Stopped", "{dbs target-role  Stopped}"},
 		{"b", Nothing, "clone dbs db meta promotable=true target-role=Promoted", "dbs was not promoted on b"},
@@ -41,6 +44,34 @@ func TestWhatABranchAmends(t *testing.T) {
 		if left, err := scope.Amend(made, after, before, c.takeover, paperTime); err != nil || len(left) > 0 {
 			t.Errorf("undoing %q leaves %v, %v", c.change, left, err)
 		}
+	}
+}
+
+func TestARestartLeavesNoAmendment(t *testing.T) {
+	before := onPaper(t, "a", "")
+	resources := before.Configuration().Child("resources")
+	at := resources.IndexFunc(func(e *cib.Element) bool { return e.ID() == "app" })
+	resources = resources.ReplaceChild(at, restart.WithStop(resources.Children()[at]))
+	marked, err := cib.FromRoot(withSection(before.Root(), withSection(before.Configuration(), resources)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if made, err := scopeOn(before, "a").Amend(nil, before, marked, Everything, paperTime); made != nil || err != nil {
+		t.Errorf("its beginning: %v, %v", made, err)
+	}
+	if _, err := scopeOn(before, "b").Amend(nil, before, marked, Nothing, paperTime); err == nil {
+		t.Error("b may restart what runs on a")
+	}
+	if made, err := scopeOn(before, "b").Amend(nil, marked, before, Nothing, paperTime); made != nil || err != nil {
+		t.Errorf("its end: %v, %v", made, err)
+	}
+}
+
+func TestARebootKeepsAStopUnlessThePeerHasTakenOver(t *testing.T) {
+	v := effective.Read(onPaper(t, "a", "group g app").Root(), paperTime)
+	all := Amendments{{Resource: "g", Name: targetRole, Value: "Stopped"}, {Name: standby, Value: "on"}}
+	if kept, left := all.AfterReboot(v, []string{"vip"}), all.AfterReboot(v, []string{"app"}); len(kept) != 2 || len(left) != 1 {
+		t.Errorf("%v, and after a takeover %v", kept, left)
 	}
 }
 

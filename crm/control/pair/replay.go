@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/division"
 	"systole/crm/effective"
 )
 
@@ -19,6 +20,15 @@ func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib
 		configuration = replay{a, node, configuration, now}.apply(configuration)
 	}
 	return withSection(root, configuration)
+}
+
+// AfterReboot returns the amendments that a machine still commits when it has rebooted. It drops those of what its peer runs: a
+// machine that was fenced must not come back, and stop a service that has been taken over.
+func (all Amendments) AfterReboot(v *effective.View, onPeer []string) Amendments {
+	return slices.DeleteFunc(slices.Clone(all), func(a Amendment) bool {
+		r, configured := v.Resource(a.Resource)
+		return configured && slices.ContainsFunc(division.PrimitivesIn(r.Resource), func(id string) bool { return slices.Contains(onPeer, id) })
+	})
 }
 
 // replay applies one amendment to a configuration.

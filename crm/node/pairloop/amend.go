@@ -3,6 +3,7 @@ package pairloop
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,16 +12,20 @@ import (
 	"systole/crm/consensus/store"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/resources/executor"
 )
 
 // This file applies the few configuration changes that a machine accepts without its peer, such as "crm resource stop", and
-// keeps them on disk until the shared log has them. They are valid for one boot only: a machine that was fenced must not
-// come back and stop a service that its peer has taken over.
+// keeps them on disk until the shared log has them. After a reboot they are "carried": they no longer shape a branch, and
+// are committed before a DC plans again, unless the peer has taken the resource over.
 
 const noteAmended = "amended"
+
+// noteCarried has the amendments of earlier boots.
+const noteCarried = "carried"
 
 // amended is the form of those changes on disk. The zero value means that there are none.
 type amended struct {
@@ -31,18 +36,64 @@ type amended struct {
 }
 
 func readAmended(s *store.Store, boot uint64) (amended, error) {
-	text, err := s.TextNote(noteAmended)
-	if err != nil || len(text) == 0 {
+	var a amended
+	if err := readJSONNote(s, noteAmended, &a); err != nil || a.Boot != boot {
 		return amended{}, err
 	}
-	var a amended
-	if err := json.Unmarshal(text, &a); err != nil {
-		return amended{}, fmt.Errorf("cannot read the changes that were made without the peer: %w", err)
-	}
-	if a.Boot != boot {
-		return amended{}, nil
-	}
 	return a, nil
+}
+
+func readJSONNote(s *store.Store, name string, into any) error {
+	text, err := s.TextNote(name)
+	if err != nil || len(text) == 0 {
+		return err
+	}
+	if err := json.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("cannot read the changes that were made without the peer: %w", err)
+	}
+	return nil
+}
+
+// readCarried returns the amendments of earlier boots that the log still lacks. It moves the last boot's to their own note, which
+// this boot's do not overwrite.
+func readCarried(s *store.Store, boot uint64) (carried pair.Amendments, _ error) {
+	var last amended
+	if err := errors.Join(readJSONNote(s, noteCarried, &carried), readJSONNote(s, noteAmended, &last)); err != nil {
+		return nil, err
+	}
+	if last.Boot == boot || len(last.Amendments) == 0 {
+		return carried, nil
+	}
+	carried = append(carried, last.Amendments...)
+	text, _ := json.Marshal(carried) // cannot fail: it has only strings
+	if err := s.SetTextNote(noteCarried, text); err != nil {
+		return carried, nil // a full disk must not keep the daemon from starting; they are read from the other note again
+	}
+	_ = s.SetTextNote(noteAmended, []byte("{}")) // if they stay, they are merely replayed twice
+	return carried, nil
+}
+
+// commitCarried writes the amendments of earlier boots into the shared log, and then deletes them.
+func (p *Loop) commitCarried(ctx context.Context, carried pair.Amendments, peer string) {
+	p.retry(ctx, "recording the changes that were made before the reboot", func() error {
+		catchUp := p.entry(command.KindAttrs) // it changes nothing, but the log then shows what the peer has taken over
+		catchUp.Attrs = &command.Attrs{Node: p.cfg.Name}
+		if err := p.cfg.Commit(ctx, catchUp); err != nil {
+			return err
+		}
+		c, _, err := p.cfg.Store.Tail()
+		if err != nil {
+			return err
+		}
+		valid := carried.AfterReboot(effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun())
+		if len(valid) > 0 {
+			if err := p.commitReplay(ctx, c, amended{Amendments: valid}); err != nil {
+				return err
+			}
+		}
+		p.change(func() { p.carried = nil })
+		return p.cfg.Store.SetTextNote(noteCarried, []byte("[]"))
+	})
 }
 
 func (p *Loop) saveAmended(a amended) error {
@@ -124,17 +175,22 @@ func (p *Loop) commitAmendments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e := p.replayEntry(c, a)
-	_, reply := command.Apply(c, e)
-	if reply.Code != exit.OK { // trying again would keep the pair without a DC for ever
-		p.cfg.Log.Error("the changes that were made without the peer no longer fit the configuration; make them again", "err", reply.Err())
-	} else if err := p.cfg.Commit(ctx, e); err != nil {
+	if err := p.commitReplay(ctx, c, a); err != nil {
 		return err
 	}
 	return p.saveAmended(amended{})
 }
 
-// replayEntry returns the log entry that applies the saved changes to c.
+func (p *Loop) commitReplay(ctx context.Context, c *cib.CIB, a amended) error {
+	e := p.replayEntry(c, a)
+	if _, reply := command.Apply(c, e); reply.Code != exit.OK { // trying again would keep the pair without a DC for ever
+		p.cfg.Log.Error("the changes that were made without the peer no longer fit the configuration; make them again", "err", reply.Err())
+		return nil
+	}
+	return p.cfg.Commit(ctx, e)
+}
+
+// replayEntry returns the log entry that applies the saved changes to c. It also ends the restarts that the split has interrupted.
 func (p *Loop) replayEntry(c *cib.CIB, a amended) command.Entry {
 	e := p.entry(command.KindCIB)
 	runs := map[string]bool{}
@@ -142,7 +198,7 @@ func (p *Loop) replayEntry(c *cib.CIB, a amended) command.Entry {
 		runs[active.ID] = active.Role == executor.RolePromoted
 	}
 	held := a.Holds.Replay(effective.Read(c.Root(), e.Time), runs)
-	patch := cib.Diff(c.Root(), a.Amendments.Replay(held, p.cfg.Name, e.Time))
+	patch := cib.Diff(c.Root(), a.Amendments.Replay(restart.Finished(held), p.cfg.Name, e.Time))
 	patch.Source, patch.Target = nil, nil
 	e.Change = &command.Change{Expected: new(c.Version()), Ops: []command.Op{{Kind: cib.OpPatch, Data: patch.XML().String()}}}
 	return e

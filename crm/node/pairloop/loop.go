@@ -112,7 +112,8 @@ type findings struct {
 	tail       *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt     uint64   // the log index of tail
 
-	rollbackUnsaved bool // the disk lacks Marks.Rollback
+	carried         pair.Amendments // Marks.carried, until the log has them
+	rollbackUnsaved bool            // the disk lacks Marks.Rollback
 
 	proof        pair.Proof
 	fenced       command.Fencing // the record of that proof
@@ -148,7 +149,7 @@ func New(cfg Config) *Loop {
 	p.jobs.running = map[string]context.CancelFunc{}
 	p.jobs.life, p.end = context.WithCancel(context.Background())
 	role, peer := voteRoleOf(cfg.Store)
-	p.peer = peer
+	p.peer, p.carried = peer, cfg.Marks.carried
 	p.stale = pair.NewStaleWatch(cfg.Store.LastIndex())
 	p.loadSegment()
 	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed, cfg.DisabledRule)
@@ -298,8 +299,11 @@ func (p *Loop) Known(snap store.Snapshot) store.Snapshot {
 func (p *Loop) Mode() pair.Mode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.decision.Mode(p.report(), p.scope, p.marks.Dirty, p.detector.Last.Dirty && p.peerIsHeard())
+	return p.decision.Mode(p.report(), p.scope, p.logLacksSome(), p.detector.Last.Dirty && p.peerIsHeard())
 }
+
+// logLacksSome reports whether no DC may plan yet, because this machine has something to commit first. The caller holds p.mu.
+func (p *Loop) logLacksSome() bool { return p.marks.Dirty || len(p.carried) > 0 }
 
 // Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Loop.Stay].
 func (p *Loop) Resign(ctx context.Context) {

@@ -40,6 +40,21 @@ func TestMarksHoldForOneBoot(t *testing.T) {
 	}
 }
 
+func TestAmendmentsOutlastReboots(t *testing.T) {
+	withFixture(t, "two reboots", func(t *testing.T, f *fixture) {
+		stop := pair.Amendment{Resource: "db", Name: "target-role", Value: "Stopped"}
+		f.must(f.saveAmended(amended{Boot: 5, Amendments: pair.Amendments{stop}}))
+		if m := f.marksAt(incarnation(5, 1)); len(m.carried) != 0 {
+			t.Errorf("in the same boot: %v", m.carried)
+		}
+		for boot := uint64(6); boot <= 7; boot++ {
+			if m := f.marksAt(incarnation(boot, 0)); len(m.carried) != 1 || m.carried[0] != stop {
+				t.Errorf("in boot %d: %v", boot, m.carried)
+			}
+		}
+	})
+}
+
 func TestNamesOfTheNotes(t *testing.T) {
 	withFixture(t, "as released", func(t *testing.T, f *fixture) {
 		notes := map[string]uint64{

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -57,14 +56,8 @@ type Cluster interface {
 	Delete(ctx context.Context, resources []string) error
 }
 
-// Do carries out a step with the umask 022, which it sets for the whole process. SIGHUP cancels the step, unless the
-// process ignores that signal.
+// Do carries out a step with the umask 022, which it sets for the whole process.
 func Do(ctx context.Context, a Action, h Host) error {
-	if !signal.Ignored(syscall.SIGHUP) {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
-	}
 	previous := syscall.Umask(0o022)
 	defer syscall.Umask(previous)
 	return a.Run(ctx, h)

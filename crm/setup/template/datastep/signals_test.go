@@ -41,7 +41,7 @@ func (w waiting) Run(ctx context.Context, h Host) error {
 }
 
 func runChild(role, dir string) int {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP) // as crm does
 	defer stop()
 	if err := Do(ctx, waiting{dir, role == "tethered"}, Host{Programs: SystemPrograms{}, Root: dir}); err != nil {
 		fmt.Println(err)

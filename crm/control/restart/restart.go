@@ -1,0 +1,81 @@
+// Package restart has the marks by which "crm resource restart" stops a resource for a moment.
+//
+// A mark is an element of its own in the configuration, with an ID by which anybody can tell it from a stop that is meant to last.
+// Deleting it is all that a restart has to undo. So every daemon finishes a restart once the cluster is idle
+// (crm/service/restarter), whatever has become of the command, or of the node on which it ran.
+package restart
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+)
+
+// A mark's ID ends with markSuffix. That of the attribute set around it has setSuffix added.
+const (
+	markSuffix = "-systole-restart"
+	setSuffix  = "-set"
+)
+
+// WithStop returns a resource with a mark that overrides its target-role.
+func WithStop(resource *cib.Element) *cib.Element {
+	id := resource.ID() + markSuffix
+	if cib.FindID(resource, id) != nil { // another restart is under way
+		return resource
+	}
+	set := cib.New("meta_attributes", "id", id+setSuffix)
+	if at := resource.IndexFunc(func(e *cib.Element) bool { return e.ID() == set.ID() }); at >= 0 {
+		set, resource = resource.Children()[at], resource.RemoveChild(at) // somebody has added to it during an earlier restart
+	}
+	set = set.Append(cib.New("nvpair", "id", id, "name", "target-role", "value", "Stopped"))
+	mayOutrank := func(e *cib.Element) bool {
+		return e.Name() == "meta_attributes" && (e.Get("score") != "" || e.Get("id-ref") != "")
+	}
+	if slices.ContainsFunc(resource.Children(), mayOutrank) { // not always, because an ACL for target-role does not cover a score
+		set = set.With("score", "INFINITY")
+	}
+	return resource.Append(set) // of sets with the same score, the last one wins
+}
+
+// Ban returns the mark that stops a clone on one node. id must be that of an ordinary ban.
+func Ban(id, clone, node string) *cib.Element {
+	return cib.New("rsc_location", "id", id+markSuffix, "rsc", clone, "node", node, "score", "-INFINITY")
+}
+
+func isMark(e *cib.Element) bool {
+	return (e.Name() == "nvpair" || e.Name() == "rsc_location") && strings.HasSuffix(e.ID(), markSuffix)
+}
+
+// Marks returns the IDs of the marks in a configuration.
+func Marks(configuration *cib.Element) (ids []string) {
+	for e := range cib.All(configuration) {
+		if isMark(e) {
+			ids = append(ids, e.ID())
+		}
+	}
+	return ids
+}
+
+// Without returns a CIB, or a part of one, without some marks. It returns e itself if it has none of them.
+func Without(e *cib.Element, ids []string) *cib.Element {
+	if len(ids) == 0 || e.Name() == "status" {
+		return e
+	}
+	for i, child := range slices.Backward(e.Children()) {
+		changed := Without(child, ids)
+		isEmptiedSet := changed != child && len(changed.Children()) == 0 && strings.HasSuffix(child.ID(), markSuffix+setSuffix)
+		switch {
+		case isEmptiedSet, isMark(child) && slices.Contains(ids, child.ID()):
+			e = e.RemoveChild(i)
+		case changed != child:
+			e = e.ReplaceChild(i, changed)
+		}
+	}
+	return e
+}
+
+// Finished returns a CIB without any mark.
+func Finished(root *cib.Element) *cib.Element {
+	return Without(root, Marks(root.Child("configuration")))
+}
