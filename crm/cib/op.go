@@ -55,6 +55,12 @@ type Stamp struct {
 // configuration changed, num_updates if only the status did. A valid configuration must stay valid (see [Validate]). Other errors
 // carry [exit.NoSuch], [exit.Exists], [exit.Config] or [exit.DataErr].
 func (c *CIB) Apply(ops []Op, expected *Version, by Stamp) (*CIB, error) {
+	return c.ApplyUntil(func() error { return nil }, ops, expected, by)
+}
+
+// ApplyUntil is [CIB.Apply] for a caller that may lose interest. It calls interrupted after each operation, and gives up with
+// the error that this returns.
+func (c *CIB) ApplyUntil(interrupted func() error, ops []Op, expected *Version, by Stamp) (*CIB, error) {
 	if expected != nil && !expected.expects(c.version) {
 		return c, exit.Errorf(exit.Old, "the CIB is at version %s, not %s: read it again and repeat the change", c.version, *expected)
 	}
@@ -63,6 +69,9 @@ func (c *CIB) Apply(ops []Op, expected *Version, by Stamp) (*CIB, error) {
 		next, err := op.apply(root)
 		if err != nil {
 			return c, exit.With(exit.Of(err), fmt.Errorf("operation %d (%s %s): %w", i+1, op.Kind, op.where(), err))
+		}
+		if err := interrupted(); err != nil {
+			return c, err
 		}
 		root = next
 	}
@@ -151,14 +160,18 @@ func equalSettings(a, b *Element) bool {
 // accept returns an error if the change to root makes a valid configuration invalid. A configuration that was invalid already,
 // such as an old cluster's, may be changed freely, so that it can be repaired step by step.
 func (c *CIB) accept(root *Element) error {
-	errs := Errors(Validate(root))
-	if len(errs) == 0 || len(Errors(Validate(c.root))) > 0 {
+	const shown = 20
+	errs := firstErrors(root, shown+1)
+	if len(errs) == 0 || len(firstErrors(c.root, 1)) > 0 {
 		return nil
 	}
 	lines := make([]string, len(errs))
 	for i, p := range errs {
 		p.Line = 0 // the line refers to some earlier document, and would mislead
 		lines[i] = p.String()
+	}
+	if len(lines) > shown {
+		lines[shown] = "and more errors"
 	}
 	return exit.Errorf(exit.Config, "the result would not be a valid CIB: %s", strings.Join(lines, "; "))
 }
@@ -296,32 +309,28 @@ func (op Op) create(root *Element, at Path, data *Element) (*Element, error) {
 // createIn adds data's children to e. A child without an id that already exists is a container (<resources>,
 // <operations>), and its content is added to it. A child with an id must be new among its siblings.
 func createIn(e, data *Element) (*Element, error) {
+	children := childrenOf(e)
 	for _, c := range data.children {
-		i := e.indexOf(c)
+		i := children.indexOf(c)
 		switch _, hasID := c.Lookup("id"); {
 		case i < 0 || c.name == commentName:
-			e = e.Append(c)
+			children.add(c)
 		case hasID || len(c.children) == 0:
 			return nil, exit.Errorf(exit.Exists, "%s already exists", describe(c))
 		default:
-			sub, err := createIn(e.children[i], c)
+			sub, err := createIn(children.list[i], c)
 			if err != nil {
 				return nil, err
 			}
-			e = e.ReplaceChild(i, sub)
+			children.replace(i, sub)
 		}
 	}
-	return e, nil
-}
-
-// indexOf returns the child with like's tag and id (any id when like has none), -1 without one.
-func (e *Element) indexOf(like *Element) int {
-	return slices.IndexFunc(e.children, func(c *Element) bool { return sameKey(c, like) })
+	return children.element(), nil
 }
 
 func (op Op) modify(root *Element, at Path, data *Element) (*Element, error) {
 	target := at.In(root)
-	if found, ok := findLike(target, data, sameKey); ok {
+	if found, ok := findLike(target, data); ok {
 		found = slices.Concat(at, found)
 		return found.Set(root, Merge(found.In(root), data)), nil
 	}
@@ -338,7 +347,7 @@ func (op Op) replace(root *Element, at Path, data *Element) (*Element, error) {
 	if len(at) == 0 && data.name == "cib" {
 		return replaceRoot(root, data)
 	}
-	found, ok := findLike(at.In(root), data, sameKey)
+	found, ok := findLike(at.In(root), data)
 	if !ok {
 		return nil, exit.Errorf(exit.NoSuch, "%s does not exist", describe(data))
 	}
@@ -383,12 +392,10 @@ func (op Op) delete(root *Element) (*Element, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, pattern := range patterns(at.In(root), data) {
-			for p := range matches(at.In(root), pattern, hasAttrs) {
+		wanted := newPatternSet(patterns(at.In(root), data))
+		for p, e := range Walk(at.In(root)) {
+			if op.Kind == OpDelete && wanted.take(e) || op.Kind == OpDeleteAll && wanted.matches(e) {
 				found = append(found, slices.Concat(at, p))
-				if op.Kind == OpDelete {
-					break
-				}
 			}
 		}
 	}
@@ -412,19 +419,35 @@ func describe(e *Element) string {
 	return pathStep{name: e.name, id: id, hasID: hasID}.String()
 }
 
-// deleteAll removes the elements at the paths, last first, so that a removal does not shift the remaining paths.
+// deleteAll removes the elements at the paths.
 func deleteAll(root *Element, found []Path) (*Element, error) {
-	sortPaths(found)
-	for i := len(found) - 1; i >= 0; i-- {
-		if len(found[i]) == 0 {
-			return nil, exit.Errorf(exit.DataErr, "the root element <cib> cannot be deleted: to empty the CIB, use cibadmin --erase")
-		}
-		if i > 0 && isPrefix(found[i-1], found[i]) {
-			continue // it is removed together with its ancestor
-		}
-		root = found[i].Set(root, nil)
+	if len(found) == 0 {
+		return root, nil
 	}
-	return root, nil
+	sortPaths(found)
+	if len(found[0]) == 0 {
+		return nil, exit.Errorf(exit.DataErr, "the root element <cib> cannot be deleted: to empty the CIB, use cibadmin --erase")
+	}
+	return withoutPaths(root, found, 0), nil
+}
+
+// withoutPaths returns e without the elements at the sorted paths. The first depth steps of each path lead to e, and each has more.
+func withoutPaths(e *Element, paths []Path, depth int) *Element {
+	kept := make([]*Element, 0, len(e.children))
+	for i, child := range e.children {
+		inChild := 0
+		for inChild < len(paths) && paths[inChild][depth] == i {
+			inChild++
+		}
+		switch {
+		case inChild == 0:
+			kept = append(kept, child)
+		case len(paths[0]) > depth+1: // a path to the child itself would be sorted first
+			kept = append(kept, withoutPaths(child, paths[:inChild], depth+1))
+		}
+		paths = paths[inChild:]
+	}
+	return e.WithChildren(kept...)
 }
 
 func (op Op) patch(root *Element) (*Element, error) {

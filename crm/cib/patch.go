@@ -163,7 +163,7 @@ func (p Patch) Apply(root *Element) (*Element, error) {
 	var inserts []insert                                           // deferred, because their positions refer to the final document
 	for _, c := range p.Changes {
 		if c.Kind == ChangeCreate && c.Path == "/" {
-			top.kids[0] = &draftElement{e: c.Element}
+			top.kids[0], top.byID = &draftElement{e: c.Element}, nil
 			continue
 		}
 		in, err := top.perform(c)
@@ -184,6 +184,59 @@ type draftElement struct {
 	e        *Element
 	kids     []*draftElement
 	expanded bool
+	scans    int                     // searches for an id among kids; see scansBeforeIndex
+	byID     map[key][]*draftElement // the kids that have an id, in their order; nil until it is worth building
+}
+
+// child returns the child that a step of a path leads to, nil without one.
+func (w *draftElement) child(s pathStep) *draftElement {
+	if !s.hasID || w.byID == nil && w.scans < scansBeforeIndex {
+		w.scans++
+		if i := s.among(w.children()); i >= 0 {
+			return w.kids[i]
+		}
+		return nil
+	}
+	if w.byID == nil {
+		w.byID = make(map[key][]*draftElement, len(w.children()))
+		for _, kid := range w.kids {
+			if id, ok := kid.e.Lookup("id"); ok {
+				w.byID[key{kid.e.name, id}] = append(w.byID[key{kid.e.name, id}], kid)
+			}
+		}
+	}
+	if same := w.byID[key{s.name, s.id}]; len(same) > 0 {
+		return same[0]
+	}
+	return nil
+}
+
+func (w *draftElement) remove(kid *draftElement) {
+	w.kids = withoutKid(w.kids, kid)
+	if k := (key{kid.e.name, kid.e.ID()}); len(w.byID[k]) > 0 {
+		w.byID[k] = withoutKid(w.byID[k], kid)
+	}
+}
+
+func withoutKid(kids []*draftElement, kid *draftElement) []*draftElement {
+	switch i := slices.Index(kids, kid); {
+	case i < 0:
+		return kids
+	case i < len(kids)/2: // patches delete from the front, so shift the shorter part
+		copy(kids[1:], kids[:i])
+		return kids[1:]
+	default:
+		return slices.Delete(kids, i, i+1)
+	}
+}
+
+// set replaces the element of a kid.
+func (w *draftElement) set(kid *draftElement, e *Element) {
+	oldID, hadID := kid.e.Lookup("id")
+	if id, hasID := e.Lookup("id"); id != oldID || hasID != hadID {
+		w.byID, w.scans = nil, 0
+	}
+	kid.e = e
 }
 
 func (w *draftElement) children() []*draftElement {
@@ -220,23 +273,22 @@ func (w *draftElement) perform(c Change) ([]insert, error) {
 	if c.Kind == ChangeDelete {
 		commentPosition = c.Position
 	}
-	parent, i, err := w.find(c.Path, commentPosition)
+	parent, target, err := w.find(c.Path, commentPosition)
 	if c.Kind == ChangeDelete && err != nil {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	target := parent.children()[i]
 	switch c.Kind {
 	case ChangeCreate:
 		return []insert{{target, &draftElement{e: c.Element}, c.Position}}, nil
 	case ChangeDelete:
-		parent.kids = slices.Delete(parent.kids, i, i+1)
+		parent.remove(target)
 	case ChangeMove:
 		return []insert{{parent, target, c.Position}}, nil
 	case ChangeModify:
-		target.e = c.modified(target.e)
+		parent.set(target, c.modified(target.e))
 	}
 	return nil, nil
 }
@@ -293,30 +345,27 @@ func byPosition(a, b insert) int {
 	return cmp.Compare(uint(max(a.position, -1)), uint(max(b.position, -1)))
 }
 
-// find resolves a path, and returns the target's parent and its index among the children. A step is tag, tag[@id='…'] or tag[n].
+// find resolves a path, and returns the target and its parent. A step is tag, tag[@id='…'] or tag[n].
 // A last step "comment" means the comment at commentPosition, unless that is -1.
-func (w *draftElement) find(path string, commentPosition int) (parent *draftElement, i int, err error) {
-	at := w
+func (w *draftElement) find(path string, commentPosition int) (parent, target *draftElement, err error) {
+	target = w
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {
-		return nil, 0, fmt.Errorf("the path does not begin at the document root")
+		return nil, nil, fmt.Errorf("the path does not begin at the document root")
 	}
 	for rest != "" {
 		var s pathStep
 		if s, rest, err = parseStep(rest); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
-		if parent != nil {
-			at = parent.children()[i]
-		}
-		parent = at
+		parent = target
 		wantsComment := s.name == "comment" && rest == "" && commentPosition >= 0
 		if wantsComment && commentPosition < len(parent.children()) && parent.kids[commentPosition].e.name == commentName {
-			return parent, commentPosition, nil
+			return parent, parent.kids[commentPosition], nil
 		}
-		if i = s.among(parent.children()); i < 0 {
-			return nil, 0, fmt.Errorf("no %s at that path", s)
+		if target = parent.child(s); target == nil {
+			return nil, nil, fmt.Errorf("no %s at that path", s)
 		}
 	}
-	return parent, i, nil
+	return parent, target, nil
 }

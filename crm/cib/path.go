@@ -41,19 +41,33 @@ func (p Path) Set(root, e *Element) *Element {
 // IDPath formats the path for patches and error messages, as in
 // /cib/configuration/resources/primitive[@id='p']/meta_attributes[2]. An element without an id gets its position among the
 // siblings with the same tag, if there are several.
-func (p Path) IDPath(root *Element) string {
+func (p Path) IDPath(root *Element) string { return new(pathSteps).idPath(p, root) }
+
+// pathSteps formats id paths. It remembers the positions of the siblings that it has counted, so that formatting the paths of
+// all of them takes linear time. The zero value is ready for use.
+type pathSteps struct {
+	byParent map[*Element]tagPositions
+}
+
+// tagPositions numbers the children of one element separately for each tag, from 1.
+type tagPositions struct {
+	nth   map[*Element]int
+	total map[string]int
+}
+
+func (s *pathSteps) idPath(p Path, root *Element) string {
 	var b strings.Builder
-	b.WriteString("/" + step(root, nil))
+	b.WriteString("/" + s.step(root, nil))
 	for _, i := range p {
 		parent := root
 		root = root.children[i]
-		b.WriteString("/" + step(root, parent))
+		b.WriteString("/" + s.step(root, parent))
 	}
 	return b.String()
 }
 
 // step is one step of an id path; parent is nil for the root.
-func step(e, parent *Element) string {
+func (s *pathSteps) step(e, parent *Element) string {
 	if id, ok := e.Lookup("id"); ok {
 		return e.name + "[@id=" + quoteXPath(id) + "]"
 	}
@@ -64,19 +78,30 @@ func step(e, parent *Element) string {
 	if parent == nil {
 		return name
 	}
-	nth, same := 0, 0
-	for _, c := range parent.children {
-		if c.name == e.name {
-			same++
-		}
-		if c == e {
-			nth = same
-		}
-	}
-	if same < 2 {
+	positions := s.positionsIn(parent)
+	if positions.total[e.name] < 2 {
 		return name
 	}
-	return name + "[" + strconv.Itoa(nth) + "]"
+	return name + "[" + strconv.Itoa(positions.nth[e]) + "]"
+}
+
+func (s *pathSteps) positionsIn(parent *Element) tagPositions {
+	positions, counted := s.byParent[parent]
+	if counted {
+		return positions
+	}
+	positions = tagPositions{nth: map[*Element]int{}, total: map[string]int{}}
+	for _, c := range parent.children {
+		positions.total[c.name]++
+		if _, hasID := c.Lookup("id"); !hasID {
+			positions.nth[c] = positions.total[c.name]
+		}
+	}
+	if s.byParent == nil {
+		s.byParent = map[*Element]tagPositions{}
+	}
+	s.byParent[parent] = positions
+	return positions
 }
 
 // quoteXPath makes an XPath string literal. XPath 1.0 has no escapes, so a text with both kinds of quotes needs concat().

@@ -34,6 +34,9 @@ func (v *validator) semantics(conf *Element) {
 			check(v, at, e)
 		}
 	}
+	if v.errorsWanted > 0 {
+		return // a cycle is only a warning
+	}
 	if i := slices.IndexFunc(conf.children, func(e *Element) bool { return e.name == "constraints" }); i >= 0 {
 		v.under = append(v.under, i)
 		v.orderCycles(conf.children[i])

@@ -55,8 +55,17 @@ func checkTarget(data *Element, candidates []*Element, located bool) error {
 			return exit.Errorf(exit.NoSuch, "the given <%s> has no id, so it is unclear which element to change; add the id of the element, or select one element with --xpath", data.name)
 		}
 	}
+	children := childrenOf(target)
 	for _, c := range data.children {
-		if err := checkTarget(c, target.children, located || data.ID() != ""); err != nil {
+		candidates := target.children
+		if c.ID() != "" { // only the first match counts, so there is no need to search them all
+			i := children.indexOf(c)
+			if i < 0 {
+				continue
+			}
+			candidates = candidates[i : i+1]
+		}
+		if err := checkTarget(c, candidates, located || data.ID() != ""); err != nil {
 			return err
 		}
 	}

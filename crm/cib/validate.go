@@ -50,6 +50,17 @@ func Errors(problems []Problem) []Problem {
 // section is not checked.
 func Validate(root *Element) []Problem {
 	v := validator{vocabulary: vocabulary{}, root: root, schema: schemaOf(root)}
+	return v.validate()
+}
+
+// firstErrors returns the first n errors that [Validate] would list. It spends no memory on the rest, which may be millions.
+func firstErrors(root *Element, n int) []Problem {
+	v := validator{vocabulary: vocabulary{}, root: root, schema: schemaOf(root), errorsWanted: n}
+	return Errors(v.validate())
+}
+
+func (v *validator) validate() []Problem {
+	root := v.root
 	switch v.schema {
 	case schemaUnknown:
 		v.add(Error, nil, "validate-with=%q is not a known schema: use %s or an older pacemaker-X.Y", root.Get("validate-with"), CurrentSchema)
@@ -114,12 +125,18 @@ type validator struct {
 	schema   schema
 	under    Path // the element that the paths passed to add are relative to
 	problems []Problem
+	// errorsWanted, unless it is 0, is the number of errors after which no more are noted. No warnings are noted then.
+	errorsWanted int
+	steps        pathSteps
 }
 
 // add notes a problem of the element at the path below v.under.
 func (v *validator) add(severity Severity, at Path, format string, args ...any) {
+	if v.errorsWanted > 0 && (severity != Error || len(v.problems) == v.errorsWanted) {
+		return
+	}
 	at = slices.Concat(v.under, at)
-	v.problems = append(v.problems, Problem{severity, at.IDPath(v.root), at.In(v.root).Line(), fmt.Sprintf(format, args...)})
+	v.problems = append(v.problems, Problem{severity, v.steps.idPath(at, v.root), at.In(v.root).Line(), fmt.Sprintf(format, args...)})
 }
 
 // element checks the tags and attributes of e and its descendants against the schema (vocabulary.go), except in <status>.
