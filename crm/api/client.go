@@ -222,6 +222,9 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 		if err != nil {
 			return nil, fmt.Errorf("cannot build the request %s %s: %w", method, path, err)
 		}
+		if len(b) > MaxBody { // the daemon would close the connection, and its reason could be lost
+			return nil, bodyTooLarge(MaxBody)
+		}
 		body = bytes.NewReader(b)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://systole"+path, body)

@@ -121,6 +121,10 @@ func (h Handler) guard(next http.Handler) http.Handler {
 				"user %s may not use this cluster: run as root or as a member of group %q", p.User, h.Access.Group)})
 			return
 		}
+		if r.ContentLength > MaxBody {
+			h.reply(w, r, nil, bodyTooLarge(MaxBody))
+			return
+		}
 		r = r.WithContext(WithPeer(r.Context(), p))
 		s, err := h.checkOtherHandlers(r)
 		if err != nil {
@@ -206,7 +210,7 @@ func (h Handler) watch(w http.ResponseWriter, r *http.Request) {
 // release cannot do.
 func body[In, Out any](f func(context.Context, In) (Out, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		in, err := Decode[In](r.Body)
+		in, err := Decode[In](&valueLimiter{from: r.Body})
 		if err != nil {
 			return nil, err
 		}
@@ -221,7 +225,7 @@ func Decode[T any](from io.Reader) (T, error) {
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&in); err != nil {
 		if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("the request body is larger than %d bytes; split it into smaller requests", long.Limit)}
+			return in, bodyTooLarge(long.Limit)
 		}
 		return in, &Error{Code: CodeUsage, Message: "cannot read the request body: " + err.Error()}
 	}

@@ -155,7 +155,10 @@ func (l aclBackend) Propose(ctx context.Context, p Proposal) (ProposeReply, erro
 		if s == nil {
 			return l.Backend.Propose(ctx, p)
 		}
-		q, err := permitted(s, c, p)
+		if err := p.CheckSize(c.Root()); err != nil {
+			return ProposeReply{}, err
+		}
+		q, err := permitted(ctx, s, c, p)
 		if err != nil || q.Operations == nil {
 			return ProposeReply{Code: int(exit.Of(err)), Message: message(err), Version: r.Version, Index: r.Index}, nil
 		}
@@ -179,7 +182,7 @@ func message(err error) string {
 
 // permitted turns a user's proposal into one for the whole CIB, or refuses it. The result is valid only for this version of the
 // CIB. It has no operations if nothing would change.
-func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
+func permitted(ctx context.Context, s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	v := c.Version()
 	if e := p.ExpectVersion; e != "" && e != v.String() && !strings.HasPrefix(v.String(), e+".") {
 		return p, exit.Errorf(exit.Old, "the CIB is at version %s, not %s: read it again and repeat the change", v, e)
@@ -189,6 +192,11 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 		return p, err
 	}
 	asked := command.Entry{Kind: command.KindCIB, Change: &command.Change{Ops: p.Ops()}}
+	if len(p.Operations) > 1 { // Live cannot be interrupted, so first find out whether the client will wait that long
+		if command.Try(ctx.Err, shown, asked); ctx.Err() != nil {
+			return p, context.Cause(ctx)
+		}
+	}
 	if live, _, err := command.Live(shown, asked, nil); err == nil { // restrict the operations in the same way as root's
 		asked = live
 	} else if s.Writes("status") {

@@ -10,19 +10,34 @@ import (
 // Apply returns the CIB after one entry; c itself if the entry is refused or changes nothing. A panic is turned into a
 // refusal with [exit.Software], on every node alike. Otherwise it would crash all nodes, and again at each start.
 func Apply(c *cib.CIB, e Entry) (next *cib.CIB, reply Reply) {
+	return applyUntil(func() error { return nil }, c, e)
+}
+
+// Try returns what a user's change would make of the CIB, with the status spared as by [Live]. It calls interrupted after each
+// operation, and gives up if that returns an error. The reply then has that error.
+func Try(interrupted func() error, c *cib.CIB, e Entry) (next *cib.CIB, reply Reply) {
+	if e.Kind == KindCIB && e.Change != nil {
+		if change, err := e.Change.withoutStatusChanges(c); err == nil {
+			e.Change = change
+		}
+	}
+	return applyUntil(interrupted, c, e)
+}
+
+func applyUntil(interrupted func() error, c *cib.CIB, e Entry) (next *cib.CIB, reply Reply) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			next, reply = c, Reply{Code: exit.Software, Msg: fmt.Sprintf("entry of kind %q: %v", e.Kind, panicked), Version: c.Version()}
 		}
 	}()
-	next, duplicates, err := apply(c, e)
+	next, duplicates, err := apply(interrupted, c, e)
 	if err != nil {
 		return c, Reply{Code: exit.Of(err), Msg: err.Error(), Version: c.Version()}
 	}
 	return next, Reply{Version: next.Version(), Changed: next != c, Duplicates: duplicates}
 }
 
-func apply(c *cib.CIB, e Entry) (next *cib.CIB, duplicates int, err error) {
+func apply(interrupted func() error, c *cib.CIB, e Entry) (next *cib.CIB, duplicates int, err error) {
 	status := c.Status()
 	if status == nil {
 		status = cib.New("status")
@@ -30,7 +45,7 @@ func apply(c *cib.CIB, e Entry) (next *cib.CIB, duplicates int, err error) {
 	before := status
 	switch {
 	case e.Kind == KindCIB && e.Change != nil:
-		next, err = e.change(c)
+		next, err = e.change(interrupted, c)
 		return next, 0, err
 	case e.Kind == KindResult:
 		status, duplicates, err = e.results(c, status)
@@ -51,12 +66,12 @@ func apply(c *cib.CIB, e Entry) (next *cib.CIB, duplicates int, err error) {
 }
 
 // change does the operations of a cib entry.
-func (e Entry) change(c *cib.CIB) (*cib.CIB, error) {
+func (e Entry) change(interrupted func() error, c *cib.CIB) (*cib.CIB, error) {
 	ops, err := ParseOps(e.Change.Ops)
 	if err != nil {
 		return c, err
 	}
-	return c.Apply(ops, e.Change.Expected, cib.Stamp{Time: e.Time, User: cib.Clean(e.User), Client: cib.Clean(e.Client), Origin: cib.Clean(e.Origin)})
+	return c.ApplyUntil(interrupted, ops, e.Change.Expected, cib.Stamp{Time: e.Time, User: cib.Clean(e.User), Client: cib.Clean(e.Client), Origin: cib.Clean(e.Origin)})
 }
 
 // ParseOps reads the XML of operations. Its errors carry [exit.DataErr].

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,12 +111,20 @@ func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBRep
 
 // Propose implements api.Backend. It checks a change of the CIB, and commits it unless it is a dry run.
 func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
+	if err := p.CheckSize(d.cib().Root()); err != nil {
+		return api.ProposeReply{}, err
+	}
 	e, err := d.change(ctx, p)
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
+	if refusal, err := d.trial(ctx, e); err != nil {
+		return api.ProposeReply{}, err
+	} else if refusal.Code != exit.OK {
+		return replyOf(proposal{Reply: refusal}), nil
+	}
 	c := d.cib()
-	if err := errors.Join(watchdogTooShort(c, e), tooLarge(c, e)); err != nil {
+	if err := cmp.Or(watchdogTooShort(c, e), context.Cause(ctx)); err != nil {
 		return api.ProposeReply{}, err
 	}
 	if p.DryRun {

@@ -118,6 +118,11 @@ func configureLoad(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
+	if c.Source.Live() {
+		if err := checkLoadSize(e.base.Root(), string(doc)); err != nil {
+			return exit.With(exit.Config, WithInputName(args[1], err))
+		}
+	}
 	if asXML || strings.HasPrefix(strings.TrimSpace(string(doc)), "<") {
 		return exit.With(exit.DataErr, WithInputName(args[1], c.loadXML(e, doc, mode)))
 	}

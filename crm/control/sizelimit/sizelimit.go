@@ -27,14 +27,17 @@ const (
 	// MaxConfiguration bounds the configuration as text, in bytes. A node still reads it in
 	// a tenth of a second, and a request has room for it with its quotation marks escaped.
 	MaxConfiguration = 10 << 20
-	// MaxResources bounds the primitives that are configured: twice as many as planning is measured with.
-	MaxResources = 10_000
+	// MaxResources bounds the primitives that are configured.
+	MaxResources = cib.MaxResources
 )
 
 // Check returns an error for each limit that a change of the CIB exceeds. Each names the object, its size, the limit
-// and what to do.
+// and what to do. Parameters are checked only if the configuration as a whole is within its limits.
 func Check(before, after *cib.Element) error {
-	errs := []error{checkCount(before, after), checkSize(before.Child("configuration"), after.Child("configuration"))}
+	if err := errors.Join(checkCount(before, after), checkSize(before.Child("configuration"), after.Child("configuration"))); err != nil {
+		return err // decoding so large a configuration would take long
+	}
+	var errs []error
 	v := effective.Read(after, time.Time{}) // only possible values count, whatever the time
 	var old *effective.View                 // rarely needed
 	for _, r := range v.Resources() {
@@ -57,20 +60,11 @@ func Check(before, after *cib.Element) error {
 }
 
 func checkCount(before, after *cib.Element) error {
-	n := primitives(after)
-	if n <= MaxResources || n <= primitives(before) {
+	n := cib.CountResources(after)
+	if n <= MaxResources || n <= cib.CountResources(before) {
 		return nil
 	}
 	return fmt.Errorf("the configuration would have %d resources, but the limit is %d: move some resources to a second cluster", n, MaxResources)
-}
-
-func primitives(root *cib.Element) (n int) {
-	for e := range cib.All(root.Path("configuration", "resources")) {
-		if e.Name() == "primitive" {
-			n++
-		}
-	}
-	return n
 }
 
 func checkSize(before, after *cib.Element) error {

@@ -210,11 +210,11 @@ func (a *admin) find(src *source.Source, r *cmdline.Call, c *cib.CIB) error {
 	case len(found) == 1:
 		printXML(r.Out, a.trimmed(found[0].In(c.Root())))
 	default:
-		all := cib.New("xpath-query")
+		var all []*cib.Element
 		for _, p := range found {
-			all = all.Append(a.trimmed(p.In(c.Root())))
+			all = append(all, a.trimmed(p.In(c.Root())))
 		}
-		printXML(r.Out, all)
+		printXML(r.Out, cib.New("xpath-query").WithChildren(all...))
 	}
 	return nil
 }
@@ -237,7 +237,16 @@ func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) er
 	}
 	op := cib.Op{Kind: kind, Section: a.scope, XPath: a.xpath, AllowCreate: a.allowCreate}
 	if a.data.given() {
-		data, err := a.data.parse(r)
+		var data *cib.Element
+		text, err := a.data.read(r)
+		if err == nil && src.Live() { // the daemon would refuse it, so do not spend the memory to build it
+			if err := cib.CheckRequest(nil, string(text)); err != nil {
+				return a.callError(src, string(kind), err)
+			}
+		}
+		if err == nil {
+			data, err = cib.Parse(text)
+		}
 		switch {
 		case err != nil && a.data.hasText:
 			return a.callError(src, string(kind), exit.With(exit.NoSuch, err))
