@@ -88,16 +88,26 @@ func contradiction(expressions []*cib.Element, now time.Time) error {
 func checkComparisons(all []*cib.Element) error {
 	valueUnknown := func(e *cib.Element) bool { return e.Get("value-source") != "" && e.Get("value-source") != "literal" }
 	all = slices.DeleteFunc(all, valueUnknown)
+	byAttribute := map[string][]*cib.Element{}
+	for _, e := range all {
+		byAttribute[e.Get("attribute")] = append(byAttribute[e.Get("attribute")], e)
+	}
+	type possibility struct {
+		attribute, value string
+		defined          bool
+	}
+	tried := map[possibility]bool{}
 	for _, e := range all {
 		op := e.Get("operation")
-		if op != "eq" && op != "not_defined" {
+		only := possibility{e.Get("attribute"), e.Get("value"), op == "eq"}
+		if op != "eq" && op != "not_defined" || tried[only] {
 			continue
 		}
-		value, defined := e.Get("value"), op == "eq"
-		assumed := Facts{Attr: func(string) (string, bool) { return value, defined }}
-		for _, other := range all {
-			if other.Get("attribute") == e.Get("attribute") && !Eval(other, assumed).Holds() {
-				return fmt.Errorf(`its conditions on %s exclude each other; join alternatives with "or"`, e.Get("attribute"))
+		tried[only] = true
+		assumed := Facts{Attr: func(string) (string, bool) { return only.value, only.defined }}
+		for _, other := range byAttribute[only.attribute] {
+			if !Eval(other, assumed).Holds() {
+				return fmt.Errorf(`its conditions on %s exclude each other; join alternatives with "or"`, only.attribute)
 			}
 		}
 	}
@@ -158,10 +168,10 @@ const calendarYears = 40
 func (s spec) checkSomeDayMatches() error {
 	clear(s.given[hours:]) // ignore hours, minutes and seconds; s is a copy
 
-	// Try every day, from the first year that can match. An ISO week-year may begin in December of the year before.
+	// Search from the first year that can match. An ISO week-year may begin in December of the year before.
 	firstYear := max(1970, s.spans[years].from, s.spans[weekyears].from-1)
 	firstDay := time.Date(firstYear, time.January, 1, 0, 0, 0, 0, time.UTC)
-	for day := firstDay; day.Year() <= firstYear+calendarYears; day = day.AddDate(0, 0, 1) {
+	for day := firstDay; !day.IsZero() && day.Year() <= firstYear+calendarYears; day = s.step(day) {
 		if s.matches(day) {
 			return nil
 		}

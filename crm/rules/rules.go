@@ -190,6 +190,9 @@ func evalRule(rule *cib.Element, f Facts) Answer {
 		if !isExpression(e) && e.Name() != "rule" {
 			continue
 		}
+		if e.Name() == "rule" && f.referred == nil {
+			f.referred = map[*cib.Element]Answer{} // here, so that all references in this rule share it
+		}
 		a, _ := eval(e, f)
 		total.Next = earlier(total.Next, a.Next)
 		firstFalseOfAnd := !isOr && !a.Holds() && total.Holds()
