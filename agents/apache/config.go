@@ -47,6 +47,11 @@ type parser struct {
 	sections  []section                             // the open sections, the innermost last
 	included  int                                   // how many files have been included
 
+	// Includes can multiply, so each pattern is read once, and each line is split once.
+	opened   map[string][][]string // for each pattern, the directives of each of its files
+	split    map[string][]string   // the words of each line, after its variables were replaced
+	repeated int                   // how many directives have been read again
+
 	virtualHosts int // how many have begun so far
 }
 
@@ -55,15 +60,17 @@ type section struct {
 	skipped        bool
 }
 
-// These limits catch a file that includes itself. They are high because hosting companies have a file for each site.
+// These limits catch files that include themselves, or each other many times. They are high because hosting companies have a file for each site.
 const (
 	maxIncluded = 50_000
+	maxRepeated = 2_000_000 // directives in the files of a pattern that has been included before
 	maxDepth    = 32
 )
 
 // parseConfig reads the text of a configuration file, with the options and the environment that the server is started with.
 func parseConfig(text, root string, options, env []string, open func(string) []string) (settings, error) {
 	p := parser{settings: settings{root: root}, open: open, variables: map[string]string{}, defined: map[string]bool{}, modules: map[string]bool{}}
+	p.opened, p.split = map[string][][]string{}, map[string][]string{}
 	for _, builtIn := range []string{"core", "so", "http", "http_core", "unixd", "log_config", "version"} {
 		p.modules[builtIn] = true
 	}
@@ -77,7 +84,7 @@ func parseConfig(text, root string, options, env []string, open func(string) []s
 	for _, dir := range optionValues(options, "-d") {
 		p.root = dir
 	}
-	err := p.read(strings.Join(slices.Concat(optionValues(options, "-C"), []string{text}, optionValues(options, "-c")), "\n"), 0)
+	err := p.read(directives(strings.Join(slices.Concat(optionValues(options, "-C"), []string{text}, optionValues(options, "-c")), "\n")), 0)
 	return p.settings, err
 }
 
@@ -99,8 +106,8 @@ var (
 	continued = strings.NewReplacer("\\\r\n", "", "\\\n", "")
 )
 
-// read parses the text of one file, and of those that it includes. depth counts the nested includes.
-func (p *parser) read(text string, depth int) error {
+// directives returns the lines of a file without comments, and without the ">" at the end of a section's line.
+func directives(text string) (lines []string) {
 	for line := range strings.Lines(continued.Replace(text)) {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
@@ -109,7 +116,15 @@ func (p *parser) read(text string, depth int) error {
 		if line[0] == '<' {
 			line = strings.TrimSuffix(line, ">")
 		}
-		w := append(p.words(line), "", "", "") // padded, so that a missing argument is ""
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// read parses the directives of one file, and of those that it includes. depth counts the nested includes.
+func (p *parser) read(lines []string, depth int) error {
+	for _, line := range lines {
+		w := p.words(line)
 		switch name := strings.ToLower(w[0]); {
 		case strings.HasPrefix(name, "</"):
 			p.sections = p.sections[:max(0, len(p.sections)-1)]
@@ -120,14 +135,8 @@ func (p *parser) read(text string, depth int) error {
 			p.sections = append(p.sections, section{name[1:], w[1], p.skipping() || !p.applies(name[1:], w[1])})
 		case p.skipping():
 		case name == "include" || name == "includeoptional":
-			for _, text := range p.open(p.path(w[1])) {
-				p.included++
-				if p.included > maxIncluded || depth >= maxDepth {
-					return fmt.Errorf("the Include directive for %s is nested too deeply; check whether a file includes itself", w[1])
-				}
-				if err := p.read(text, depth+1); err != nil {
-					return err
-				}
+			if err := p.include(w[1], depth); err != nil {
+				return err
 			}
 		default:
 			p.set(name, w[1], w[2])
@@ -137,19 +146,51 @@ func (p *parser) read(text string, depth int) error {
 	return nil
 }
 
-// words returns the first three words of a line, with variables replaced and quotes removed.
-func (p *parser) words(line string) []string {
-	words := word.FindAllString(variable.ReplaceAllStringFunc(line, func(v string) string {
-		if value, ok := p.variables[v[2:len(v)-1]]; ok {
-			return value
+func (p *parser) include(pattern string, depth int) error {
+	path := p.path(pattern)
+	files, again := p.opened[path]
+	if !again {
+		for _, text := range p.open(path) {
+			files = append(files, directives(text))
 		}
-		return v
-	}), 3)
-	for i, w := range words {
-		if len(w) > 1 && (w[0] == '"' || w[0] == '\'') && w[len(w)-1] == w[0] {
-			words[i] = w[1 : len(w)-1]
+		p.opened[path] = files
+	}
+	for _, lines := range files {
+		p.included++
+		if again {
+			p.repeated += len(lines)
+		}
+		if p.included > maxIncluded || p.repeated > maxRepeated || depth >= maxDepth {
+			return fmt.Errorf("the Include directive for %s is nested too deeply or repeated too often; check whether files include themselves or each other", pattern)
+		}
+		if err := p.read(lines, depth+1); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// words returns the first three words of a line, with variables replaced and quotes removed. A missing word is "".
+func (p *parser) words(line string) []string {
+	if strings.Contains(line, "${") {
+		line = variable.ReplaceAllStringFunc(line, func(v string) string {
+			if value, ok := p.variables[v[2:len(v)-1]]; ok {
+				return value
+			}
+			return v
+		})
+	}
+	if words, known := p.split[line]; known {
+		return words
+	}
+	words := make([]string, 3)
+	for i, w := range word.FindAllString(line, len(words)) {
+		if len(w) > 1 && (w[0] == '"' || w[0] == '\'') && w[len(w)-1] == w[0] {
+			w = w[1 : len(w)-1]
+		}
+		words[i] = w
+	}
+	p.split[line] = words
 	return words
 }
 

@@ -2,6 +2,7 @@ package apache
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 
 	"systole/agents/internal/daemon"
@@ -79,6 +80,22 @@ func TestMatch(t *testing.T) {
 	} {
 		if got := (server{configfile: c.configfile, options: []string{"-DSTATUS"}}).match(c.command); got != c.want {
 			t.Errorf("%q for %s: %d, want %d", c.command, c.configfile, got, c.want)
+		}
+	}
+}
+
+// Thirty files that each include the next twice are opened once each, and refused whether the last is short or long.
+func TestIncludesThatMultiply(t *testing.T) {
+	for _, last := range []string{"", strings.Repeat("ServerAdmin a@example.org\n", 5000)} {
+		opened := 0
+		_, err := parseConfig("Include /f", "/", nil, nil, func(pattern string) []string {
+			if opened++; len(pattern) > 30 {
+				return []string{last}
+			}
+			return []string{strings.Repeat("Include "+pattern+"f\n", 2)}
+		})
+		if err == nil || opened != 30 {
+			t.Errorf("%d files were opened; error: %v", opened, err)
 		}
 	}
 }

@@ -24,13 +24,15 @@ type requirements struct {
 	certificates   []string // among the files
 	plain          []string // the listens that take plain HTTP
 	relayed        []string // the ports of the stream and mail modules
+
+	wasRead, wasIncluded map[string]bool // the configuration files, and the patterns of include directives
 }
 
 // fileDirectives name a file that nginx reads at a start.
 var fileDirectives = []string{"load_module", "ssl_certificate_key", "ssl_dhparam", "ssl_client_certificate", "ssl_trusted_certificate"}
 
 func (s server) needs() requirements {
-	n := requirements{files: []string{s.program}}
+	n := requirements{files: []string{s.program}, wasRead: map[string]bool{}, wasIncluded: map[string]bool{}}
 	n.read(s.configfile, filepath.Dir(s.configfile), "")
 	return n
 }
@@ -38,9 +40,10 @@ func (s server) needs() requirements {
 // read adds a configuration file unless it was read before. outer is the outermost block around the include directive. An
 // unreadable file is skipped, because nginx itself reports it.
 func (n *requirements) read(file, dir, outer string) {
-	if slices.Contains(n.files, file) {
+	if n.wasRead[file] {
 		return
 	}
+	n.wasRead[file] = true
 	n.files = append(n.files, file)
 	text, _ := os.ReadFile(file)
 	for block, words := range statements(string(text)) {
@@ -50,7 +53,8 @@ func (n *requirements) read(file, dir, outer string) {
 			path = filepath.Join(dir, path)
 		}
 		switch {
-		case words[0] == "include":
+		case words[0] == "include" && !n.wasIncluded[path]:
+			n.wasIncluded[path] = true
 			names, _ := filepath.Glob(path)
 			for _, name := range names {
 				n.read(name, dir, block)

@@ -14,9 +14,18 @@ import (
 // This file resolves the include directives in the files of "crm import". Those files are often copies from another
 // machine, so an absolute path is first searched for next to the copy.
 
+// maxMatched bounds the files that one machine's configuration names, with repeats. It leaves room for the 100,000 includes of
+// keepalived, and a script for each of 200,000 real servers.
+const maxMatched = 300_000
+
 // includeOpener returns the function that opens included files. top is the main file, and node is the machine it came from.
 func includeOpener(node, top string) importer.Opener {
+	read := map[string]importer.File{} // by name; a file that is included many times is in memory once
+	matched := 0
 	return func(from, name string) ([]importer.File, error) {
+		if matched > maxMatched {
+			return nil, fmt.Errorf("%s was not read, because more than %d files have been named already; check whether files name each other", name, maxMatched)
+		}
 		pattern, guessed, err := resolveInclude(top, from, name, isOtherHost(node))
 		if err != nil {
 			return nil, err
@@ -25,14 +34,21 @@ func includeOpener(node, top string) importer.Opener {
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a valid file name pattern", name)
 		}
+		matched += len(names)
 		var files []importer.File
 		for _, n := range names {
-			doc, err := source.ReadFile(n)
-			if err != nil {
-				return nil, err
+			f, known := read[n]
+			if !known {
+				doc, err := source.ReadFile(n)
+				if err != nil {
+					return nil, err
+				}
+				info, err := os.Stat(n)
+				f = importer.File{Name: n, Text: string(doc), NotExecutable: err == nil && info.Mode()&0o111 == 0}
+				read[n] = f
 			}
-			info, err := os.Stat(n)
-			files = append(files, importer.File{Name: n, Text: string(doc), Guessed: guessed, NotExecutable: err == nil && info.Mode()&0o111 == 0})
+			f.Guessed = guessed
+			files = append(files, f)
 		}
 		if files == nil && !mayBeEmpty(pattern) {
 			return nil, fmt.Errorf("%s was not found; copy it from the original machine into the same directory as %s", pattern, top)
@@ -143,7 +159,7 @@ func expandBraces(pattern string) []string {
 			var out []string
 			for _, part := range append(parts, pattern[start:i]) {
 				out = append(out, expandBraces(pattern[:open]+part+pattern[i+1:])...)
-				if len(out) > maxBraces {
+				if len(out) >= maxBraces { // not >, or each level would expand one more part, which doubles the time
 					return out[:maxBraces]
 				}
 			}

@@ -65,3 +65,10 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 		t.Errorf("a missing file: %v", err)
 	}
 }
+
+// Without the limit at every level, this would take years.
+func TestBracesThatMultiply(t *testing.T) {
+	if n := len(expandBraces(strings.Repeat("{a,b}", 60))); n != maxBraces {
+		t.Errorf("%d patterns", n)
+	}
+}

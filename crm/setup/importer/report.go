@@ -69,13 +69,15 @@ type Report struct {
 	lines   []Line
 	index   map[Place]int
 	secrets []string // passwords that Finish masks in comments
+	// redacted has each note with its passwords masked. That is slow, and an included line may get the same note very often.
+	redacted map[string]string
 }
 
 // AddFile adds the lines of a file to the report as unread, unless the file is already there. commentChars are those that
 // begin a comment. It returns the text to parse: decoded, and with garbled lines blanked (see [plaintext]).
 func (r *Report) AddFile(f File, commentChars string) File {
 	if r.index == nil {
-		r.index = map[Place]int{}
+		r.index, r.redacted = map[Place]int{}, map[string]string{}
 	}
 	lines := File{Text: string(plaintext.Read([]byte(f.Text)))}.Lines()
 	_, alreadyAdded := r.index[Place{f.Name, 1}]
@@ -183,7 +185,10 @@ func (r *Report) mark(at Place, f Outcome, note string) {
 	}
 	l := &r.lines[i]
 	l.Outcome = max(l.Outcome, f)
-	note = redact.Text(note) // it may quote a command
+	if _, known := r.redacted[note]; !known {
+		r.redacted[note] = redact.Text(note) // it may quote a command
+	}
+	note = r.redacted[note]
 	if note != "" && !slices.Contains(l.Notes, note) {
 		l.Notes = append(l.Notes, note)
 	}

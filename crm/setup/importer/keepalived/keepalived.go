@@ -70,8 +70,14 @@ func configID(node string) string {
 
 // read parses one machine's file into a site. ids are the config IDs of all machines.
 func read(src Source, ids []string, report *importer.Report) (*site, error) {
-	p := &preprocessor{configID: configID(src.Node), ids: ids, open: src.Open, report: report, params: map[string]definition{}}
+	p := &preprocessor{
+		configID: configID(src.Node), ids: ids, open: src.Open, report: report,
+		params: map[string]definition{}, opened: map[importer.Place]opened{}, sources: map[string][]string{},
+	}
 	p.file(src.File, home)
+	if p.err != nil {
+		p.lines, p.unknownIDs = nil, nil // the import is refused, so do not translate up to a million lines
+	}
 	p.reportUnknownIDs()
 	statements, err := tree(p.lines, report)
 	if p.err != nil {

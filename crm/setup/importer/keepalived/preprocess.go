@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"path"
@@ -22,6 +23,7 @@ const (
 	maxLine     = 16 << 10  // bytes in one line
 	maxNesting  = 16        // depth of includes, and of definitions within definitions
 	maxExpanded = 8 << 20   // bytes produced by expansion
+	maxRepeated = 64 << 20  // bytes in files that are included again
 )
 
 // home is the directory of keepalived.conf on its original machine.
@@ -52,27 +54,57 @@ type preprocessor struct {
 	matched    int              // the count for maxFiles
 	made       int              // the count for maxLines
 	size       int              // the count for maxExpanded
-	err        error            // set once maxRead or maxFiles is exceeded, which ends the reading
+	repeated   int              // the count for maxRepeated
+	err        error            // set once maxRead, maxFiles or maxRepeated is exceeded, which ends the reading
 	seen       []string         // the files being read, outermost first
 	dir        string           // the current file's directory on its original machine
 	selected   bool             // some @ condition has matched this machine
 	unknownIDs []line           // the @ conditions for machines whose files were not given; text is the ID
+
+	// Includes can multiply, so each is resolved once, and each file is decoded once.
+	opened  map[importer.Place]opened // by the include line
+	sources map[string][]string       // the lines to parse, by file name
+}
+
+// opened is what the [importer.Opener] has returned.
+type opened struct {
+	files []importer.File
+	err   error
+}
+
+// source returns the lines of a file, and adds a new file to the report. If the file exceeds a limit, it sets p.err instead.
+func (p *preprocessor) source(f importer.File) []string {
+	src, again := p.sources[f.Name]
+	count := len(src)
+	if again {
+		p.repeated += len(f.Text)
+	} else {
+		count = strings.Count(strings.TrimSuffix(f.Text, "\n"), "\n") + 1
+	}
+	switch {
+	case p.read+count > maxRead:
+		at := importer.Place{File: f.Name, Line: maxRead - p.read + 1}
+		p.err = fmt.Errorf("%s: each machine's files are limited to %d lines in total; import them in several parts", at, maxRead)
+		return nil
+	case p.repeated > maxRepeated:
+		p.err = fmt.Errorf("%s: files that are included more than once may add at most %d MiB; check whether files include each other", f.Name, maxRepeated>>20)
+		return nil
+	case !again:
+		src = p.report.AddFile(f, comments).Lines()
+		p.sources[f.Name] = src
+	}
+	p.read += count
+	return src
 }
 
 // file preprocesses one file, which was in the directory dir on its machine.
 func (p *preprocessor) file(f importer.File, dir string) {
-	f = p.report.AddFile(f, comments)
 	outer := p.dir
 	p.seen, p.dir = append(p.seen, f.Name), dir
 	defer func() { p.seen, p.dir = p.seen[:len(p.seen)-1], outer }()
-	src := f.Lines()
+	src := p.source(f)
 	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
-		p.read++
-		if p.read > maxRead {
-			p.err = fmt.Errorf("%s: each machine's files are limited to %d lines in total; import them in several parts", at, maxRead)
-			return
-		}
 		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
 		if text == "" {
 			p.report.Comment(at)
@@ -83,8 +115,9 @@ func (p *preprocessor) file(f importer.File, dir string) {
 			continue
 		}
 		places := []importer.Place{at}
-		for strings.HasSuffix(text, `\`) { // the value goes on; empty lines do not end it
-			text = strings.TrimSpace(strings.TrimSuffix(text, `\`))
+		joined := []byte(text)
+		for bytes.HasSuffix(joined, []byte(`\`)) { // the value goes on; empty lines do not end it
+			joined = bytes.TrimSpace(joined[:len(joined)-1])
 			next := ""
 			for ; next == "" && i+1 < len(src); i++ {
 				place := importer.Place{File: f.Name, Line: i + 2}
@@ -95,7 +128,10 @@ func (p *preprocessor) file(f importer.File, dir string) {
 				}
 				places = append(places, place)
 			}
-			text += "\n" + next
+			joined = append(append(joined, '\n'), next...)
+		}
+		if strings.HasSuffix(text, `\`) { // any other line keeps sharing the memory of its file
+			text = string(joined)
 		}
 		if !defines(text) {
 			text = strings.ReplaceAll(text, "\n", " ")
@@ -127,8 +163,7 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 	case len(text) > maxLine:
 		p.report.Unsupported(at[0], "a line is limited to %d bytes after its definitions are expanded", maxLine)
 		return
-	case depth > 0 && (p.made > maxLines || p.size > maxExpanded):
-		p.report.Unsupported(at[0], "definitions, conditions and repetitions may expand to at most %d lines or %d MiB in total", maxLines, maxExpanded>>20)
+	case depth > 0 && p.reportIfExhausted(at[0]):
 		return
 	}
 	text = strings.TrimSpace(text)
@@ -157,6 +192,15 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 		return
 	}
 	p.lines = append(p.lines, line{at[0], text})
+}
+
+// reportIfExhausted reports whether nothing more may be expanded, and then marks the line.
+func (p *preprocessor) reportIfExhausted(at importer.Place) bool {
+	exhausted := p.made > maxLines || p.size > maxExpanded
+	if exhausted {
+		p.report.Unsupported(at, "definitions, conditions and repetitions may expand to at most %d lines or %d MiB in total", maxLines, maxExpanded>>20)
+	}
+	return exhausted
 }
 
 // condition strips @ID or @^ID from text, and reports whether the rest applies to this machine. wholeLine is true if text is a
@@ -299,6 +343,9 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 	if !ok || !slices.Contains([]string{"SEQ", "SEQx", "LST"}, kind) {
 		return false
 	}
+	if p.reportIfExhausted(at[0]) {
+		return true
+	}
 	args := elements(p.substitute(at[0], inner))
 	if !closed || len(args) < 2 {
 		p.report.Unsupported(at[0], "~%s needs a name and values in parentheses", kind)
@@ -396,7 +443,11 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		p.report.Unsupported(at, "%s is not read by this import; pass it as a separate file", pattern)
 		return
 	}
-	files, err := p.open(from.Name, pattern)
+	if _, known := p.opened[at]; !known {
+		files, err := p.open(from.Name, pattern)
+		p.opened[at] = opened{files, err}
+	}
+	files, err := p.opened[at].files, p.opened[at].err
 	if err != nil {
 		p.report.Unsupported(at, "%v", err)
 		return
@@ -414,6 +465,9 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		dir = path.Join(p.dir, dir)
 	}
 	for _, f := range files {
+		if p.err != nil {
+			return
+		}
 		if slices.Contains(p.seen, f.Name) {
 			p.report.Unsupported(at, "%s includes itself", f.Name)
 			continue

@@ -46,7 +46,7 @@ type Reader struct {
 	Mails  []importer.Mails // output: the email settings of each service that was read
 
 	passwords map[[2]string]string // the path of the password file, by user and password
-	seen      []string             // names of files that were read
+	seen      map[string]bool      // names of files that were read
 }
 
 // Director translates a file, and those that it names with execute=, into one director.
@@ -58,9 +58,9 @@ func (r *Reader) Director(f importer.File) importer.Director {
 
 func (r *Reader) services(f importer.File) []importer.Service {
 	if r.passwords == nil {
-		r.passwords = map[[2]string]string{}
+		r.passwords, r.seen = map[[2]string]string{}, map[string]bool{}
 	}
-	r.seen = append(r.seen, f.Name)
+	r.seen[f.Name] = true
 	t := &translator{Reader: r, report: r.Report, global: section{values: map[string]setting{}}}
 	t.read(r.Report.AddFile(f, "#"))
 	for _, v := range t.virtuals {
@@ -83,7 +83,7 @@ func (t *translator) execute(s setting) {
 		t.report.Unsupported(s.at, "%v", err)
 	}
 	for _, f := range files {
-		if !slices.Contains(t.seen, f.Name) {
+		if !t.seen[f.Name] {
 			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole uses a single director for all services, including those in this file")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
