@@ -255,13 +255,28 @@ func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	if len(newNodes) != 1 || !p.quorum(secondLoss) || slices.Contains(p.unused, newNodes[0]) {
 		return o, nil
 	}
-	if results, assignments, err = p.plan(secondLoss); err != nil {
+	survives, err := p.survives(secondLoss)
+	if err != nil {
 		return Outcome{}, err
 	}
-	if len(p.locate(results, assignments, sc.Failed).nodes) == 0 {
+	if !survives {
 		o.Unprotected = []string{sc.Failed}
 	}
 	return o, nil
+}
+
+// survives reports whether the failed resource of a scenario runs anywhere afterwards. Planning without proof always takes the
+// whole cluster, so it comes last: a resource that has no place with proof has none without it. That is the usual case in a pair.
+func (p *Planner) survives(sc Scenario) (bool, error) {
+	results, assignments, err := p.planWithProof(sc)
+	if err != nil || len(p.locate(results, assignments, sc.Failed).nodes) == 0 {
+		return false, err
+	}
+	if !p.lacksProof(sc) {
+		return true, nil
+	}
+	assignments, err = p.planWithoutProof(sc)
+	return err == nil && len(p.locate(nil, assignments, sc.Failed).nodes) > 0, err
 }
 
 // locate returns where the failed resource runs, given the results of [Planner.plan].
@@ -276,7 +291,16 @@ func (p *Planner) locate(results []partResult, assignments []assignment, name st
 // plan schedules a scenario. It returns either the results of the affected parts, beginning with the part of the failed
 // resource, or, if the whole cluster had to be scheduled, the assignments of all resources.
 func (p *Planner) plan(sc Scenario) ([]partResult, []assignment, error) {
-	if p.parts != nil && !p.lacksProof(sc) {
+	if p.lacksProof(sc) {
+		assignments, err := p.planWithoutProof(sc)
+		return nil, assignments, err
+	}
+	return p.planWithProof(sc)
+}
+
+// planWithProof is [Planner.plan] if the lost nodes are known to be off.
+func (p *Planner) planWithProof(sc Scenario) ([]partResult, []assignment, error) {
+	if p.parts != nil {
 		if results, err := p.planParts(sc); !errors.Is(err, errNotIndependent) {
 			return results, nil, err
 		}
@@ -287,9 +311,6 @@ func (p *Planner) plan(sc Scenario) ([]partResult, []assignment, error) {
 
 // planWhole runs the scheduler on the whole cluster.
 func (s *Study) planWhole(sc Scenario) ([]assignment, error) {
-	if s.lacksProof(sc) {
-		return s.planWithoutProof(sc)
-	}
 	root, err := s.inject(s.root, sc)
 	if err != nil {
 		return nil, err

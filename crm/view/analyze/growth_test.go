@@ -59,6 +59,29 @@ func TestAlikeIsPlannedOnce(t *testing.T) {
 	}
 }
 
+// In a pair without fencing, no resource failure needs a plan for the whole cluster.
+func TestFailureInUnfencedPairCostsTheSameAtAnySize(t *testing.T) {
+	allocations := func(resources int) float64 {
+		text := "property stonith-enabled=false\n"
+		for r := range resources {
+			text += fmt.Sprintf("primitive r%d ocf:systole:Dummy op monitor interval=10s\n", r)
+		}
+		s, err := New(cluster(t, []string{"a", "b"}, text), now, Options{Depth: 1})
+		if err != nil || !s.lacksProof(Scenario{Lost: []string{"a"}}) {
+			t.Fatalf("no pair without proof: %v", err)
+		}
+		p, all := s.Planner(), s.Scenarios()
+		return testing.AllocsPerRun(1, func() {
+			if o, err := p.Run(all[len(all)-1]); err != nil || len(o.Unprotected) != 1 {
+				t.Errorf("%+v, %v", o, err)
+			}
+		})
+	}
+	if few, many := allocations(10), allocations(100); many > 2*few {
+		t.Errorf("%v allocations with 10 resources, %v with 100", few, many)
+	}
+}
+
 // These settings concern all resources, yet no loss and no failure of a usual one needs a plan for the whole cluster.
 func TestWhatDoesNotTie(t *testing.T) {
 	const capacity = "node 1: a utilization cpu=3\nnode 2: b utilization cpu=3\nnode 3: c utilization cpu=2\nproperty placement-strategy="
