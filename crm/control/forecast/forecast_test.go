@@ -230,6 +230,14 @@ func TestSummarySaysWhenTheFailoverBegins(t *testing.T) {
 	}
 }
 
+// A cluster that is too large to simulate has no known target.
+func TestOutlookWithoutTarget(t *testing.T) {
+	s := forecast.Service{Name: "site", Node: "a", Verdict: forecast.Manual}
+	if got := s.Outlook(); !strings.HasPrefix(got, `manual after "stonith_admin --confirm a"`) {
+		t.Error(got)
+	}
+}
+
 func TestActiveNodeInMaintenanceIsAProblem(t *testing.T) {
 	for text, nodes := range map[string]string{addresses: "a b", fenced + "a,b": "a b", "": "a b c"} {
 		s := reconfigured(t, running(t, nodes, text), "node 1: a attributes maintenance=true")

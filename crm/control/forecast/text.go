@@ -108,11 +108,19 @@ var verdictWords = map[Verdict]string{
 func (s Service) Outlook() string {
 	switch s.Verdict {
 	case Ready:
-		return "ready, to " + s.To + within(s.Wait())
+		return "ready" + toNode(s.To) + within(s.Wait())
 	case Manual:
-		return fmt.Sprintf(`manual, to %s after "stonith_admin --confirm %s" (%v)`, s.To, s.Node, s.Cause)
+		return fmt.Sprintf(`manual%s after "stonith_admin --confirm %s" (%v)`, toNode(s.To), s.Node, s.Cause)
 	}
 	return fmt.Sprintf("%s (%v)", verdictWords[s.Verdict], s.briefCause())
+}
+
+// toNode names the target of a failover. It is unknown if the cluster is too large to simulate.
+func toNode(node string) string {
+	if node == "" {
+		return ""
+	}
+	return ", to " + node
 }
 
 // briefCause returns the cause, in which a risk names the whole service instead of one of its resources.
@@ -181,5 +189,5 @@ func detail(services []Service) string {
 	case slices.ContainsFunc(services, func(s Service) bool { return s.To != slowest.To }):
 		return within(slowest.Wait())
 	}
-	return ", to " + slowest.To + within(slowest.Wait())
+	return toNode(slowest.To) + within(slowest.Wait())
 }
