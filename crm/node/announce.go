@@ -184,7 +184,8 @@ func (l *problemMonitor) adoptAbsentProblems(absent []string) {
 	})
 }
 
-// takeOver adopts the open problems in the history for which mine is true, so that they are not announced again.
+// takeOver adopts the open problems in the history for which mine is true, so that each keeps its beginning and gets its end.
+// It says nothing about alerts, which have their own record of what was delivered.
 func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
 	open := l.withServices(l.history.takeOver(mine))
 	l.mu.Lock()

@@ -120,7 +120,7 @@ func (l Ledger) expire(targets []Target, now time.Time) {
 	}
 }
 
-// open returns the problems whose end some recipient has yet to get, or will never need. A problem may occur more than once.
+// open returns the problem of each receipt that is not over, so a problem occurs once for each recipient.
 func (l Ledger) open() (all []problem.Problem) {
 	for _, receipts := range l {
 		for _, r := range receipts {
@@ -218,16 +218,16 @@ func (r receipt) lacks(p problem.Problem, to Target) bool {
 	return p.Graver(r.Problem) || p.Severity != r.Problem.Severity
 }
 
-// known returns the open problems that a recipient has received. Of those in the history, it adds the ones without a receipt,
-// which a node of release 1.4.0 has sent.
-func (l Ledger) known(to Target, history []problem.Problem) (known []problem.Problem) {
+// known returns the open problems that a recipient has received. unrecorded are those that nodes of release 1.4.0 have announced;
+// they count as received unless a receipt says otherwise.
+func (l Ledger) known(to Target, unrecorded []problem.Problem) (known []problem.Problem) {
 	receipts := l[to.ledgerKey()]
 	for _, r := range receipts {
 		if r.State == received && !r.Problem.Over() {
 			known = append(known, r.Problem)
 		}
 	}
-	for _, p := range history {
+	for _, p := range unrecorded {
 		if _, has := receipts[p.ID()]; !has {
 			known = append(known, p)
 		}

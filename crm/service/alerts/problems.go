@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -327,7 +328,8 @@ func (s *sender) compose(to Target, due []problem.Problem) (e Event, worthSendin
 		}
 	}
 	ps.mu.Lock()
-	known := ps.ledger.known(to, history)
+	ofOlderRelease := func(p problem.Problem) bool { return ps.peers[cmp.Or(p.SeenBy, situation.DC)] == olderRelease }
+	known := ps.ledger.known(to, lists.Filter(history, ofOlderRelease))
 	ps.mu.Unlock()
 	isKnown := setOf(known)
 	for _, p := range due { // an end closes an incident, also if the opening was refused or is uncertain

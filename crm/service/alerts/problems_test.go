@@ -85,6 +85,25 @@ func TestOnlyProblems(t *testing.T) {
 	})
 }
 
+// Another node's problem covers this one only if its mail has arrived. Otherwise each node could leave the mail to the other.
+func TestAnnouncementIsNoProofOfAMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &listener{}
+		dispatcher := l.begin(t, flag(true), &strings.Builder{})
+		dispatcher.Observe(state0(t, people, state("a", `crmd="online"`, "")))
+		synctest.Wait()
+		mine, theirs := down, down
+		mine.Services, theirs.Services, theirs.SeenBy = []string{"www"}, []string{"www"}, "b"
+		s := situation([]problem.Problem{mine})
+		s.History = func() []problem.Problem { return []problem.Problem{mine, theirs} }
+		dispatcher.Announce(s)
+		synctest.Wait()
+		if want := []string{"m1 " + down.Summary}; !slices.Equal(l.all(), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
+		}
+	})
+}
+
 // An alert that fails is a problem until it works, and a problem is sent to the server that the configuration names by then.
 func TestUndelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
