@@ -115,6 +115,13 @@ func (n *testNode) confirm(peer string) error {
 	return n.Backend().ConfirmFence(api.WithPeer(n.c.t.Context(), api.Peer{User: "root"}), peer)
 }
 
+// confirmUnplugged confirms a peer that may be running, at a moment at which this node cannot hear its addresses.
+func (n *testNode) confirmUnplugged(peer string) error {
+	n.unplugged.Store(true)
+	defer n.unplugged.Store(false)
+	return n.confirm(peer)
+}
+
 const addressOfA = "192.0.2.11"
 
 func takeover(reach string, more ...string) []string {
@@ -540,7 +547,10 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 		c, a, b := names.couple(t, noFencing...)
 		c.sever()
 		time.Sleep(time.Second)
-		if err := b.confirm(a.name); err != nil {
+		if err := b.confirm(a.name); err == nil || !strings.Contains(err.Error(), "still answers for the virtual IP") {
+			t.Fatalf("while a serves its clients: %v", err)
+		}
+		if err := b.confirmUnplugged(a.name); err != nil {
 			t.Fatal(err)
 		}
 		c.until("db on both", func() bool { return len(c.world.where("db")) == 2 })
@@ -552,7 +562,7 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 		c.sever()
 		for _, turn := range [][2]*testNode{{b, a}, {a, b}} {
 			time.Sleep(time.Second)
-			if err := errors.Join(turn[0].confirm(turn[1].name), turn[0].leaveNote("by-"+turn[0].name)); err != nil {
+			if err := errors.Join(turn[0].confirmUnplugged(turn[1].name), turn[0].leaveNote("by-"+turn[0].name)); err != nil {
 				t.Fatal(err)
 			}
 		}
