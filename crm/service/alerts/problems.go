@@ -351,6 +351,9 @@ func (s *sender) record(to Target, problems []problem.Problem, state receiptStat
 // deliverSomewhere tries the nodes of one round, until one delivers the message or it is clear that none should try.
 func (s *sender) deliverSomewhere(ctx context.Context, to Target, m Message, due []problem.Problem) (worst Attempt) {
 	worst.Outcome = failed
+	if s.isOwnFailure(to, due[0]) { // only this node's own delivery can end that problem
+		s.via = s.Node
+	}
 	for _, node := range s.route() {
 		var a Attempt
 		switch {
