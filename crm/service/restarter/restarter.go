@@ -3,15 +3,16 @@ package restarter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/restart"
+	"systole/crm/exit"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	// idleTimeout ends the wait in a cluster that is never idle. A stop that has begun is completed all the same.
 	idleTimeout  = 30 * time.Second
 	writeTimeout = 30 * time.Second
+	// retryAfter is the pause after another change of the configuration has come first.
+	retryAfter = 100 * time.Millisecond
 )
 
 // Restarter runs in every daemon.
@@ -54,18 +57,35 @@ func (r Restarter) finish(ctx context.Context, before *cib.CIB, marks []string) 
 	if _, err := r.Backend.Settle(ctx, idleTimeout); err != nil || !wake.Sleep(ctx, commandsTurn) {
 		return err
 	}
-	patch := cib.Diff(before.Root(), restart.Without(before.Root(), marks))
-	patch.Source, patch.Target = nil, nil // ExpectVersion guards the configuration instead
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+	for {
+		err := r.unmark(ctx, before, marks)
+		if exit.Of(err) != exit.Old || !wake.Sleep(ctx, retryAfter) {
+			return err
+		}
+	}
+}
+
+// unmark deletes those marks that are unchanged since before. A mark that has been written again may belong to another
+// restart, whose stop has yet to begin. Other changes must not matter, because a script may make them all the time.
+func (r Restarter) unmark(ctx context.Context, before *cib.CIB, marks []string) error {
+	now := r.CIB()
+	rewritten := func(id string) bool { // versions of a CIB share the elements that have not changed
+		return cib.FindID(now.Configuration(), id) != cib.FindID(before.Configuration(), id)
+	}
+	patch := cib.Diff(now.Root(), restart.Without(now.Root(), slices.DeleteFunc(slices.Clone(marks), rewritten)))
+	if patch.Empty() {
+		return nil
+	}
+	patch.Source, patch.Target = nil, nil // ExpectVersion guards the configuration instead
 	reply, err := r.Backend.Propose(ctx, api.Proposal{
-		Operations: []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
-		// After any change, the same marks may belong to another restart, whose stop has yet to begin.
-		ExpectVersion: fmt.Sprintf("%d.%d", before.Version().AdminEpoch, before.Version().Epoch),
+		Operations:    []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
+		ExpectVersion: fmt.Sprintf("%d.%d", now.Version().AdminEpoch, now.Version().Epoch),
 		Origin:        "crm resource restart",
 	})
 	if err == nil && reply.Code != 0 {
-		return errors.New(reply.Message)
+		return exit.Errorf(exit.Code(reply.Code), "%s", reply.Message)
 	}
 	return err
 }
