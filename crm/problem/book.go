@@ -203,13 +203,20 @@ func (b *Book) Prolong(found []Problem, now time.Time) {
 	for _, e := range b.entries {
 		switch {
 		case e.announced == nil, e.absentSince.IsZero() && !e.downgraded(): // it is not about to end
-		case !slices.ContainsFunc(found, e.announced.partOf) && !slices.ContainsFunc(found, e.found.partOf):
+		case !slices.ContainsFunc(found, e.continuesAs):
 		case e.absentSince.IsZero(): // postpone the downgrade
 			e.changed = now
 		default: // postpone the end
 			e.absentSince, e.merged = now, true
 		}
 	}
+}
+
+// continuesAs reports whether an announced problem is part of q, as it was announced or as it was last found. An outage of which
+// nobody was notified does not keep a mere warning open.
+func (e *entry) continuesAs(q Problem) bool {
+	unannouncedOutage := e.found.IsOutage() && !e.announced.IsOutage()
+	return e.announced.partOf(q) || !unannouncedOutage && e.found.partOf(q)
 }
 
 // Open returns the problems of the last step, also those that are not announced yet.

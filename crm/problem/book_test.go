@@ -128,3 +128,29 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		t.Errorf("the explanation is %q", got)
 	}
 }
+
+// A peer that is back must not go on being reported as silent, only because the warning named a broken service for a moment.
+func TestWarningThatWasNeverAnnouncedAsAnOutageEnds(t *testing.T) {
+	silent := Problem{Kind: PairWaits, Subject: "a", SeenBy: "b", Severity: Warning, Handling: NeedsPerson}
+	down := Problem{Kind: Down, Subject: "www", Severity: Critical, Handling: Retrying, Resources: []string{"www"}}
+	critical := silent
+	critical.Severity, critical.Resources = Critical, down.Resources
+	var b Book
+	now, ended := time.Unix(1e9, 0), false
+	step := func(found ...Problem) {
+		now = now.Add(500 * time.Millisecond)
+		for _, p := range b.Step(found, now) {
+			ended = ended || p.ID() == silent.ID() && p.Over()
+		}
+	}
+	for range 10 {
+		step(silent, down)
+	}
+	step(critical)
+	for range 20 {
+		step(down)
+	}
+	if !ended {
+		t.Error("the warning is still open 10 s after the peer's return")
+	}
+}
