@@ -237,7 +237,7 @@ verdicts: ## the table of verdicts, without running anything (AREA=pair; ALL=1 l
 OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/overlay build/replay))
 simulate = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim $(call test,./integration/sim,$(OVERLAY) -count=1 -timeout 0 -v $(1))
 
-sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=; REPLAY=0 for Go's own runtime; RUN=TestPair for stories)
+sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=; REPLAY=0 for Go's own runtime; RUN=TestPair for stories, RUN=TestChain for long-lived clusters)
 	SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) $(call simulate,-run '$(or $(RUN),TestSim$$)')
 
 sim-forecast: ## compare the failover forecast with a power cut, in random configurations (SEED= COUNT=)
@@ -253,8 +253,8 @@ sim-mutants: ## break the product on purpose; each break must turn the simulatio
 explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES=60)
 	integration/explore $(or $(MINUTES),60)
 
-chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
-	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
+chaos: build demo-tool ## real daemons in namespaces under seeded faults, with checks at rest between them (SEED= TIME=60s PAIR=1 D=2s)
+	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME) $(if $(PAIR),--pair) $(if $(D),--detect-within $(D))
 
 oracle: build ## break sites at random; crm health must not say OK unless a client is served, also after a power cut (SEED= COUNT=100; root)
 	SYSTOLE_ORACLE_SEED=$(SEED) SYSTOLE_ORACLE_COUNT=$(if $(filter file,$(origin COUNT)),100,$(COUNT)) \

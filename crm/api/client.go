@@ -32,11 +32,22 @@ type Client struct {
 func NewClient(socket string) *Client {
 	socket = cmp.Or(socket, os.Getenv(SocketEnv), Socket)
 	c := NewClientDialer(socket, func(ctx context.Context) (net.Conn, error) {
+		if dial, given := ctx.Value(dialerKey{}).(func(context.Context) (net.Conn, error)); given {
+			return dial(ctx)
+		}
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)
 	})
 	c.user, c.caller = os.Getenv(UserEnv), os.Getenv(CallerEnv)
 	return c
+}
+
+type dialerKey struct{}
+
+// WithDialer returns a context in which the clients of [NewClient] connect with dial instead of their socket. With it,
+// whole commands can run against a simulated daemon.
+func WithDialer(ctx context.Context, dial func(context.Context) (net.Conn, error)) context.Context {
+	return context.WithValue(ctx, dialerKey{}, dial)
 }
 
 // NewClientDialer makes a client that connects with the function dial. Errors mention name.

@@ -66,7 +66,10 @@ func command() *cobra.Command {
 	var chaosOpts chaos.Options
 	chaosCmd.Flags().Int64Var(&chaosOpts.Seed, "seed", 0, "seed of the faults; 0 draws one")
 	chaosCmd.Flags().DurationVar(&chaosOpts.Time, "time", time.Minute, "how long to inject faults")
+	chaosCmd.Flags().BoolVar(&chaosOpts.Pair, "pair", false, "two nodes instead of three")
+	chaosWithin := chaosCmd.Flags().Duration("detect-within", 0, "the cluster's detect-within; 0 is the default")
 	chaosCmd.RunE = staged(nil, func(ctx context.Context, o nscluster.Options) error {
+		o.DetectWithin = *chaosWithin
 		return chaos.Run(ctx, os.Stdout, o, chaosOpts)
 	})
 

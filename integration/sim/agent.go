@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"systole/integration/atrest"
 	"systole/resources"
 )
 
@@ -32,6 +33,9 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return a.runPart(ctx, op)
 	}
 	w := a.w
+	if op.Interval > 0 {
+		w.awaitDoom(ctx, atrest.Instance{Resource: op.Instance, Node: a.m.name}, op.Interval)
+	}
 	w.mu.Lock()
 	took := time.Duration(w.rng.Int64N(int64(w.agentFaults.slow) + 1))
 	if op.Action == resources.ActionStop {
@@ -106,6 +110,9 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 		}
 		return resources.ErrConfigured
 	}
+	if k == server { // each machine has its own
+		t.name, u.rsc = t.name+"@"+m.name, u.rsc+"@"+m.name
+	}
 	here := w.uses[t][m.name].rsc != ""
 	copies := m.copies[t]
 	if copies && m.refuses(op.Action) {
@@ -114,7 +121,7 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 	switch op.Action {
 	case resources.ActionStart:
 		switch {
-		case failed:
+		case failed || w.broken[op.Instance]:
 			return resources.ErrGeneric
 		case k == database:
 			m.copies[t] = true

@@ -71,7 +71,7 @@ func (c *cluster) watch(ctx context.Context) {
 			}
 			bytes[snap.Index] = h
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(c.pace)
 	}
 }
 

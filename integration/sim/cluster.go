@@ -69,6 +69,8 @@ type cluster struct {
 	auxiliaries []string
 	machines    map[string]*machine
 	links       int
+	pace        time.Duration                // how often watch and revive look at the machines
+	equip       func(*machine, *node.Config) // adds to each daemon; may be nil
 	mode
 	deadlines
 	hiccups  sync.WaitGroup // those that are under way
@@ -147,7 +149,7 @@ func newCluster(o Options) *cluster {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x5157))
 	c := &cluster{
 		opts: o, rng: rng, born: time.Now(), net: fabric.New(o.Seed), timing: lease.Default(), breaks: o.breaks,
-		machines: make(map[string]*machine), mode: mode{fencing: rng.IntN(2) == 0},
+		machines: make(map[string]*machine), mode: mode{fencing: rng.IntN(2) == 0}, pace: time.Millisecond,
 	}
 	if o.mode != nil {
 		c.mode = *o.mode
@@ -162,6 +164,7 @@ func newCluster(o Options) *cluster {
 	c.world = &world{
 		born: c.born, fail: c.fail, trace: c.trace, rng: rand.New(rand.NewPCG(o.Seed, 0xa9e7)),
 		machines: c.machines, uses: make(map[thing]map[string]use), last: make(map[string]string), count: make(map[string]int),
+		broken: make(map[string]bool),
 	}
 	n := o.Nodes
 	if n == 0 {

@@ -63,6 +63,10 @@
 // Half of the pairs also have up to four auxiliaries (farm.go), which get most of the faults too. With any of them off, the pair must
 // survive a shutdown, a crash and a cold start. Their address must never answer twice, nor fall silent in a failover of the pair.
 //
+// TestChain lets one cluster, with the settings that the templates write, live through many rounds of faults (chain.go, chainfaults.go).
+// Its administrator runs the real crm, whose commands are cut off (terminal.go), and nobody cleans up. After each round the checks of
+// integration/atrest must hold.
+//
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
 // A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (bubble_test.go). That runtime never preempts a

@@ -457,7 +457,7 @@ func (c *cluster) revive(ctx context.Context) {
 				c.wake(m)
 			}
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(c.pace)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
 	"systole/crm/service/events"
+	"systole/crm/service/restarter"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )
@@ -32,6 +33,8 @@ type machine struct {
 	dial   atomic.Pointer[dial]
 
 	witness atomic.Bool // its next daemon only votes
+	journal journal     // this file and the next outlast a power cut
+	ledger  runState
 
 	// guarded by world.mu
 	on      bool
@@ -264,11 +267,14 @@ func (m *machine) start(first *cib.CIB) {
 		Store: sc, Witness: m.witness.Load(),
 		Alarm: alarm{leaseholder.NewTimerAlarm(), m, ctx}, Ending: alarm{leaseholder.NewTimerAlarm(), m, ctx},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
-		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },
+		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address || kind(a.Type) == server },
 		Fencer:   fencer{m, time.Now(), m.nextTiming().DetectWithin}, Guard: m.guard, Wire: wire{m},
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
 		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
 		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause); dismissed.Store(true) },
+	}
+	if c.equip != nil {
+		c.equip(m, &nc)
 	}
 	if b := c.opts.breakN; b != nil {
 		b(&nc)
@@ -282,7 +288,14 @@ func (m *machine) start(first *cib.CIB) {
 	}
 	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, dismissed: dismissed, config: nc}
 	go func() {
+		var beside sync.WaitGroup
+		running, ended := context.WithCancel(ctx)
+		if c.equip != nil { // only then are there commands to finish
+			beside.Go(func() { restarter.Restarter{CIB: n.CIB, Backend: n.Backend(), Log: nc.Log}.Run(running) })
+		}
 		err := n.Run(ctx)
+		ended()
+		beside.Wait()
 		if d.ended <- err; m.up() == d {
 			m.died(d, err)
 		}

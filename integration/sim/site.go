@@ -17,11 +17,12 @@ const (
 	disk     kind = "Disk"     // a mounted disk; its agent is a script, which may outlive the daemon
 	database kind = "Database" // runs on all nodes; one of them is promoted
 	guest    kind = "Guest"    // a virtual machine; it can migrate live
+	server   kind = "nginx"    // the product knows by this name that it holds no data; each machine has its own
 	device   kind = "fence_sim"
 )
 
 // param is the name of the parameter that says which address, disk … a resource uses.
-var param = map[kind]string{address: "ip", disk: "dev", database: "data", guest: "image"}
+var param = map[kind]string{address: "ip", disk: "dev", database: "data", guest: "image", server: "unit"}
 
 // service is a configured resource.
 type service struct {
@@ -117,7 +118,7 @@ func (c *cluster) resources() string {
 	var b strings.Builder
 	b.WriteString(`<resources>`)
 	if c.fencing {
-		b.WriteString(`<primitive id="pdu" class="stonith" type="` + string(c.device()) + `"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(slices.Sorted(maps.Keys(c.machines)), " ") + `"/></instance_attributes></primitive>`)
+		b.WriteString(c.deviceXML())
 	}
 	for _, s := range c.services {
 		b.WriteString(s.xml())
@@ -129,6 +130,10 @@ func (c *cluster) resources() string {
 	}
 	b.WriteString(`</resources>`)
 	return b.String()
+}
+
+func (c *cluster) deviceXML() string {
+	return `<primitive id="pdu" class="stonith" type="` + string(c.device()) + `"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(slices.Sorted(maps.Keys(c.machines)), " ") + `"/></instance_attributes></primitive>`
 }
 
 // options returns the CIB section with the cluster options as they are at the beginning.

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/control/pair"
 	"systole/crm/node/leaseholder"
+	"systole/integration/atrest"
 )
 
 // world knows what really runs on which machine, whatever the daemons believe. Only agents,
@@ -36,6 +37,9 @@ type world struct {
 	noRouter            bool // it has none
 	hasLAN              bool // some addresses are on a second network
 
+	broken map[string]bool               // the resources that cannot start
+	doomed map[atrest.Instance]time.Time // when they will crash
+
 	parts *parts // nil before their story
 
 	lastContact time.Time      // of a pair
@@ -46,6 +50,7 @@ type world struct {
 type use struct {
 	rsc    string
 	params map[string]string // with which it was started
+	number int               // of that start, among all
 	// For a guest that arrived by live migration: its node may not know of it until then (resources/executor,
 	// "Live migration").
 	unseen time.Time
@@ -136,6 +141,7 @@ func (w *world) start(t thing, m *machine, u use) {
 	}
 	w.trace.add(m.name, "start %s (%v)", u.rsc, t)
 	w.count["starts"]++
+	u.number = w.count["starts"]
 	m.starts++
 	if old := w.last[u.rsc]; old != "" && old != m.name {
 		w.count["moves"]++

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -167,15 +168,23 @@ func (n *Node) signalAll(sig syscall.Signal) error {
 // KillAll sends a signal to every process of the node with this program name, and returns how many there were. Only the
 // first 15 characters of the name count.
 func (n *Node) KillAll(name string, sig syscall.Signal) (int, error) {
-	pids, err := n.processes()
+	pids, err := n.Named(name)
 	killed := 0
 	for _, pid := range pids {
-		comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		if err == nil && strings.TrimSpace(string(comm)) == name && syscall.Kill(pid, sig) == nil {
+		if syscall.Kill(pid, sig) == nil {
 			killed++
 		}
 	}
 	return killed, err
+}
+
+// Named returns the process ids in the lab of the node's processes with this program name.
+func (n *Node) Named(name string) ([]int, error) {
+	pids, err := n.processes()
+	return slices.DeleteFunc(pids, func(pid int) bool {
+		comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		return err != nil || strings.TrimSpace(string(comm)) != name
+	}), err
 }
 
 // AwaitExit waits until the node has no process with this program name.

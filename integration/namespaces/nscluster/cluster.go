@@ -32,10 +32,11 @@ var (
 // ConsolePort is where the web console is served, if it is.
 const ConsolePort = 7738
 
-// Group is the id of the group with the address and the web server, Address that of the address.
+// Group is the id of the group with the address and the web server, Address that of the address, and Server that of the web server.
 const (
 	Group   = "web"
 	Address = "vip"
+	Server  = "www"
 )
 
 // formTimeout is how long the forming of the cluster may take. On an idle machine it takes about a second.
@@ -268,8 +269,11 @@ func (c *Cluster) Configure(ctx context.Context, text string) error {
 
 // GroupText returns the configuration of the group: the address, then the web server.
 func (c *Cluster) GroupText() string {
-	return c.AddressText() + c.o.Web.primitive("www") + "\ngroup " + Group + " " + Address + " www\n"
+	return c.AddressText() + c.ServerText() + "\ngroup " + Group + " " + Address + " " + Server + "\n"
 }
+
+// ServerText returns the configuration of only the web server, without the end of its line.
+func (c *Cluster) ServerText() string { return c.o.Web.primitive(Server) }
 
 // AddressText returns the configuration of only the address.
 func (c *Cluster) AddressText() string {

@@ -88,12 +88,35 @@ func (w Web) primitive(id string) string {
 	return fmt.Sprintf("primitive %s ocf:systole:nginx \\\n\tparams configfile=/run/www/nginx.conf httpd=%s status10url=http://127.0.0.1:%d/ \\\n\top monitor interval=1s timeout=20s", id, w.nginx, webPort)
 }
 
+// program returns the name of the server's processes.
+func (w Web) program() string {
+	if w.nginx == "" {
+		return "httpd"
+	}
+	return "nginx"
+}
+
+// WebProcesses returns the process ids of the web server on a node; none if it has no power.
+func (c *Cluster) WebProcesses(n *netlab.Node) []int {
+	pids, _ := n.Named(c.o.Web.program())
+	return pids
+}
+
+// HideWebFiles moves the web server's files on a node away, so that it cannot start, or moves them back.
+func (c *Cluster) HideWebFiles(n *netlab.Node, hide bool) (err error) {
+	for _, name := range []string{"nginx.conf", "html"} {
+		from, to := filepath.Join(webDir(n), name), filepath.Join(webDir(n), name+".hidden")
+		if !hide {
+			from, to = to, from
+		}
+		err = errors.Join(err, os.Rename(from, to))
+	}
+	return err
+}
+
 // KillWeb kills every process of the web server on a node, as a crash would.
 func (c *Cluster) KillWeb(n *netlab.Node) error {
-	name := "nginx"
-	if c.o.Web.nginx == "" {
-		name = "httpd"
-	}
+	name := c.o.Web.program()
 	killed, err := n.KillAll(name, syscall.SIGKILL)
 	if err == nil && killed == 0 {
 		return fmt.Errorf("kill %s on %s: it does not run there", name, n.Name)
