@@ -95,7 +95,7 @@ func (d *daemon) prepareRestart(ctx context.Context) error {
 	if err := d.checkInstalledBinary(ctx); err != nil {
 		return err
 	}
-	if err := d.node.CheckStore(); err != nil {
+	if err := errors.Join(d.node.CheckStore(), d.vault.Repair()); err != nil {
 		return fmt.Errorf("the new daemon would not start: %w", err)
 	}
 	if err := d.node.Restart(ctx, restartPause); err != nil {

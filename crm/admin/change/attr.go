@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 )
 
@@ -29,7 +30,7 @@ type Found struct {
 	Name, Value string
 }
 
-// Find lists the attributes of an owner that match; an empty name matches all.
+// Find lists the attributes of an owner that match; an empty name matches all. The mark of a restart is no attribute.
 func Find(owner *cib.Element, a Attr) []Found {
 	var out []Found
 	for set := range owner.Each(a.Tag) {
@@ -37,7 +38,7 @@ func Find(owner *cib.Element, a Attr) []Found {
 			continue
 		}
 		for nv := range set.Each("nvpair") {
-			if (a.Name == "" || nv.Get("name") == a.Name) && (a.ID == "" || nv.ID() == a.ID) {
+			if (a.Name == "" || nv.Get("name") == a.Name) && (a.ID == "" || nv.ID() == a.ID) && !restart.IsMark(nv) {
 				out = append(out, Found{set, nv, nv.Get("name"), nv.Get("value")})
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/control/restart"
 	"systole/crm/effective"
 	"systole/crm/score"
 )
@@ -15,6 +16,7 @@ import (
 // InForce narrows the selector to the owner's own nvpair that is in effect on a node, which may be nil. It returns the
 // selector unchanged, and false, if the value is unset or inherited, or if the selector already names a location.
 func (a Attr) InForce(v *effective.View, owner *cib.Element, node effective.Attributes) (Attr, bool) {
+	owner = withoutRestart(owner)
 	set, pair := v.Origin(owner, a.Tag, a.Name, node)
 	isOwn := pair != nil && pair.Get("id-ref") == "" && slices.Contains(owner.Children(), set)
 	if a.Set != "" || a.ID != "" || !isOwn || a.mustAvoid(v, set) {
@@ -22,6 +24,14 @@ func (a Attr) InForce(v *effective.View, owner *cib.Element, node effective.Attr
 	}
 	a.Set, a.ID = set.ID(), pair.ID()
 	return a, true
+}
+
+// withoutRestart hides the marks of a restart that is under way. A value that was written to one would be deleted with it.
+func withoutRestart(owner *cib.Element) *cib.Element {
+	for set := range owner.Each("meta_attributes") {
+		owner = restart.Without(owner, restart.Marks(set))
+	}
+	return owner
 }
 
 // mustAvoid reports whether the change is Private, and another object refers to set by id-ref.
@@ -41,7 +51,7 @@ func (a Attr) mustAvoid(v *effective.View, set *cib.Element) bool {
 // else a set without a rule that overrides all others. A value from a template or an id-ref is overridden, never
 // edited, because other objects share it. A set or nvpair that the caller has named is kept.
 func (a Attr) Target(v *effective.View, owner *cib.Element, node effective.Attributes) Attr {
-	a.config = v.Config.Source
+	a.config, owner = v.Config.Source, withoutRestart(owner)
 	if inForce, isOwn := a.InForce(v, owner, node); isOwn || a.Set != "" || a.ID != "" {
 		return inForce
 	}

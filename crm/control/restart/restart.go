@@ -43,14 +43,15 @@ func Ban(id, clone, node string) *cib.Element {
 	return cib.New("rsc_location", "id", id+markSuffix, "rsc", clone, "node", node, "score", "-INFINITY")
 }
 
-func isMark(e *cib.Element) bool {
+// IsMark reports whether an element is a mark.
+func IsMark(e *cib.Element) bool {
 	return (e.Name() == "nvpair" || e.Name() == "rsc_location") && strings.HasSuffix(e.ID(), markSuffix)
 }
 
 // Marks returns the IDs of the marks in a configuration.
 func Marks(configuration *cib.Element) (ids []string) {
 	for e := range cib.All(configuration) {
-		if isMark(e) {
+		if IsMark(e) {
 			ids = append(ids, e.ID())
 		}
 	}
@@ -66,7 +67,7 @@ func Without(e *cib.Element, ids []string) *cib.Element {
 		changed := Without(child, ids)
 		isEmptiedSet := changed != child && len(changed.Children()) == 0 && strings.HasSuffix(child.ID(), markSuffix+setSuffix)
 		switch {
-		case isEmptiedSet, isMark(child) && slices.Contains(ids, child.ID()):
+		case isEmptiedSet, IsMark(child) && slices.Contains(ids, child.ID()):
 			e = e.RemoveChild(i)
 		case changed != child:
 			e = e.ReplaceChild(i, changed)

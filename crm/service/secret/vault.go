@@ -151,6 +151,16 @@ func Mirrored(r io.Reader) *Vault {
 	return v
 }
 
+// Repair writes the file again if it no longer has the secrets that are in memory, so that the next daemon finds them.
+func (v *Vault) Repair() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(Read(filepath.Dir(v.path), v.keys).all) == len(v.all) {
+		return nil
+	}
+	return v.write(v.all)
+}
+
 func (v *Vault) write(all set) error {
 	b, err := seal(all.list(), v.keys[0])
 	if err == nil {
