@@ -216,7 +216,7 @@ func TestStalePulledCable(t *testing.T) {
 	l.until(l.b, "sleep 1; systemctl is-active postgresql@15-main; crm_resource --wait")
 	l.must(l.a.Boot(t.Context()))
 	l.until(l.b, "sleep 1; crm health | grep 'Repair a split brain'; mountpoint /var/lib/postgresql")
-	l.kept(l.a, "mount -o ro,noload,loop /dev/ubdb /mnt; md5sum /mnt/"+ledgerFile+" | grep "+l.checksum) // the writes can still be rescued
+	l.kept(l.a, "mount -t ext4 -o ro,noload,loop /dev/ubdb /mnt; md5sum $(find /mnt -name ledger) | grep "+l.checksum) // the writes can still be rescued
 }
 
 // TestStalePausedStandby pauses the standby while its peer goes on, and dies.
