@@ -29,6 +29,7 @@ type chain struct {
 	// The rest is about the current round.
 	victim  *machine // the one that is cut off or has no power; nil if there is none
 	excused []string // the resources that are broken, or stopped on purpose
+	stopped []string // those that the administrator has asked to stop
 	lasting []func() // the repairs that end these excuses
 }
 
@@ -117,7 +118,7 @@ func (ch *chain) round(ctx context.Context) int {
 		for _, repair := range ch.lasting {
 			repair()
 		}
-		ch.lasting, ch.excused = nil, nil
+		ch.lasting, ch.excused, ch.stopped = nil, nil, nil
 		ch.checkAtRest(ctx, alone)
 	}
 	return faults
@@ -129,6 +130,8 @@ func (ch *chain) runningAlone() atrest.Running {
 	earlier := ch.world.running()
 	time.Sleep(reactsWithin / 2)
 	alone := ch.world.running().Alone(chainServices, earlier)
+	// A stop whose command was cut off in a split may be committed only at the reunion.
+	maps.DeleteFunc(alone, func(i atrest.Instance, _ string) bool { return slices.Contains(ch.stopped, i.Resource) })
 	if ch.victim != nil && len(alone) > 0 {
 		ch.world.note("returns of a machine to running services")
 	}

@@ -180,6 +180,7 @@ func (ch *chain) beginCommand(ctx context.Context, usual time.Duration, line str
 
 func (ch *chain) stopOnPurpose(ctx context.Context) {
 	ch.beginCommand(ctx, 100*time.Millisecond, "resource stop site")
+	ch.stopped = []string{"ip2", "app"}
 	ch.excused, ch.lasting = append(ch.excused, "app"), append(ch.lasting, func() {
 		if !ch.anyMachine().crm(ctx, runsWithin, interrupted, "resource start site") {
 			ch.fail("the cluster is at rest, and refuses to start a service: %s", ch.describe())
