@@ -133,11 +133,29 @@ const selectTables = "SELECT table_name FROM information_schema.tables WHERE tab
 
 // create makes an empty database and its user, in place of any with those names.
 func (s Site) create(ctx context.Context, db server, a Account) error {
+	if err := db.dropDatabase(ctx, a.Database); err != nil {
+		return err
+	}
 	return errors.Join(
-		db.exec(ctx, "DROP DATABASE IF EXISTS "+quoted(a.Database)),
 		db.exec(ctx, "CREATE DATABASE "+quoted(a.Database)+" CHARACTER SET utf8mb4"),
 		s.ensureUser(ctx, db, a),
 		s.grantDatabase(ctx, db, a))
+}
+
+// dropDatabase drops a database even if tables of other databases have foreign keys to it. With the checks on, the server would
+// fail after dropping some of the tables. The keys stay, and apply again once their tables are back.
+func (db server) dropDatabase(ctx context.Context, database string) error {
+	session, err := db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if _, err := session.ExecContext(ctx, "SET foreign_key_checks = 0"); err != nil {
+		return err
+	}
+	_, dropErr := session.ExecContext(ctx, "DROP DATABASE IF EXISTS "+quoted(database))
+	_, resetErr := session.ExecContext(context.WithoutCancel(ctx), "SET foreign_key_checks = DEFAULT") // the session is used again
+	return errors.Join(dropErr, resetErr)
 }
 
 // noSuchGrant is the server's error number for revoking a right that the user does not have.
@@ -222,7 +240,7 @@ func (db server) dropScratch(ctx context.Context) error {
 		_ = db.exec(ctx, "KILL "+id) // it may have ended
 	}
 	return errors.Join(err,
-		db.exec(ctx, "DROP DATABASE IF EXISTS "+scratch),
+		db.dropDatabase(ctx, scratch),
 		db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
 }
 

@@ -64,6 +64,25 @@ func TestADumpIsLoadedUnchanged(t *testing.T) {
 	})
 }
 
+func TestAForeignKeyFromAnotherDatabaseDoesNotStopARestore(t *testing.T) {
+	onEachServer(t, func(w *world) {
+		ctx, archive := w.Context(), w.TempDir()+"/backup"
+		w.sql("CREATE TABLE `my-blog`.buyers (id INT PRIMARY KEY); INSERT INTO `my-blog`.buyers VALUES (1); CREATE DATABASE shop;" +
+			"CREATE TABLE shop.orders (id INT PRIMARY KEY, buyer INT, FOREIGN KEY (buyer) REFERENCES `my-blog`.buyers (id) ON DELETE CASCADE);" +
+			"CREATE TABLE `my-blog`.reviews (purchase INT, FOREIGN KEY (purchase) REFERENCES shop.orders (id)); INSERT INTO shop.orders VALUES (7, 1)")
+		w.must(w.Backup(ctx, archive))
+		for _, scope := range []Scope{{}, {All: true}} {
+			w.sql("DELETE FROM `my-blog`.x_posts")
+			w.Scope = scope
+			w.must(w.Restore(ctx, archive))
+			w.serves("blog")
+			w.wantRows("SELECT id FROM shop.orders", "7")
+			w.refuses(w.db.exec(ctx, "INSERT INTO shop.orders VALUES (8, 2)"), "foreign key constraint fails")
+			w.must(w.db.exec(ctx, "INSERT INTO shop.orders VALUES (8, 1)"), w.db.exec(ctx, "DELETE FROM shop.orders WHERE id = 8"))
+		}
+	})
+}
+
 func TestARestoreLeavesOtherSitesAlone(t *testing.T) {
 	onEachServer(t, func(w *world) {
 		ctx, archive := w.Context(), w.TempDir()+"/backup"
