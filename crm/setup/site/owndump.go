@@ -34,6 +34,8 @@ type section struct {
 	kind sectionKind
 	// database is "" in the dump of a single database, which does not name it.
 	database string
+	// view is the name of a viewSection's view.
+	view string
 }
 
 // dumpIndex describes a dump of mysqldump or mariadb-dump.
@@ -61,6 +63,11 @@ func (d dumpIndex) spans(kind sectionKind, database string) (all []span) {
 		}
 	}
 	return all
+}
+
+// viewAt returns the name of the view that a span creates.
+func (d dumpIndex) viewAt(place span) string {
+	return d.sections[slices.IndexFunc(d.sections, func(s section) bool { return s.span == place })].view
 }
 
 // statements returns the dump's header, followed by some spans.
@@ -103,7 +110,7 @@ type indexer struct {
 func (x *indexer) current() *section { return &x.sections[len(x.sections)-1] }
 
 func (x *indexer) begin(kind sectionKind) {
-	x.sections = append(x.sections, section{span{offset: x.offset}, kind, x.database})
+	x.sections = append(x.sections, section{span: span{offset: x.offset}, kind: kind, database: x.database})
 }
 
 func (x *indexer) read(p piece) error {
@@ -137,6 +144,8 @@ func (x *indexer) readLine(line string) {
 		x.readHeading(strings.TrimPrefix(line, databaseHeading))
 	case strings.HasPrefix(line, "-- Final view structure "):
 		x.begin(viewSection)
+		_, name, _ := strings.Cut(strings.TrimSpace(line), " for view ")
+		x.current().view = unquoted(name)
 	case strings.HasPrefix(line, "-- GTID state at the "):
 		x.begin(gtidSection)
 	case x.current().kind != dataSection && x.dataBegins.MatchString(line):

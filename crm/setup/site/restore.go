@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -273,15 +274,33 @@ func (r *restoration) loadRest(ctx context.Context, db server, own Account) erro
 	}
 	for _, d := range r.dumped {
 		for _, view := range d.spans(viewSection) {
-			if err := r.loadSpans(ctx, db, d, []span{view}, "--database="+d.name); err != nil {
-				failures = append(failures, fmt.Errorf("a view of the database %s is not restored: %w", d.name, err))
-			}
+			failures = append(failures, r.loadView(ctx, db, d, view))
 		}
 	}
 	failures = append(failures, r.keepConfiguration())
 	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("the site is restored, but %w\nfix the cause, and run the command again", err)
 	}
+	return nil
+}
+
+// missingForView matches the client's message that a view's database, table, column or function does not exist, or that another
+// view that it uses is stale. Its group is the server's explanation.
+const missingForView = `ERROR (?:1049|1054|1146|1305|1356|1630) \(\w+\)[^:]*: (.*)`
+
+// loadView creates a view. One that needs something that no longer exists is only named: it stores no data, and no second
+// restore would bring it back.
+func (r *restoration) loadView(ctx context.Context, db server, d dumpedDatabase, view span) error {
+	err := r.loadSpans(ctx, db, d, []span{view}, "--database="+d.name)
+	if err == nil {
+		return nil
+	}
+	name := d.name + "." + d.index.viewAt(view)
+	missing := regexp.MustCompile(missingForView).FindStringSubmatch(err.Error())
+	if missing == nil {
+		return fmt.Errorf("the view %s is not restored: %w", name, err)
+	}
+	r.Notify("The view " + name + " is not restored, because something that it needs no longer exists: " + missing[1] + ".")
 	return nil
 }
 

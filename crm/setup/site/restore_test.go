@@ -59,8 +59,14 @@ func TestADumpIsLoadedUnchanged(t *testing.T) {
 		w.wantRows("SELECT engine FROM information_schema.tables WHERE table_name = 'lines'", "MyISAM")
 
 		w.sql("DROP TABLE shop.orders; CREATE TABLE shop.other (a INT); DELETE FROM `my-blog`.x_posts")
-		w.refuses(w.Restore(ctx, archive), "the site is restored, but a view of the database my-blog is not")
-		w.serves("blog")
+		for _, change := range []string{"DO 0", "CREATE TABLE shop.orders (renamed INT)"} { // the view lacks its table, and then its column
+			w.sql(change)
+			if output := w.said(func() { w.must(w.Restore(ctx, archive)) }); !strings.Contains(output, "The view my-blog.sold is not restored") {
+				w.Errorf("after %s, the restore said:\n%s", change, output)
+			}
+			w.serves("blog")
+			w.wantRows("SELECT count(*) FROM information_schema.tables WHERE table_name = 'sold'", "0")
+		}
 	})
 }
 
