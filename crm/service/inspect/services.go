@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"net/netip"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -23,6 +24,8 @@ type Service struct {
 	Listens  []netip.AddrPort `json:"listens"` // the main process's sockets first
 	// FollowsAddresses is true if the server watches for new addresses of the machine.
 	FollowsAddresses bool `json:"follows_addresses,omitempty"`
+	// Programs are the file names of what the unit starts, and of its main process. Releases up to 1.4.0 report none.
+	Programs []string `json:"programs,omitempty"`
 
 	after []string // the units that must start before this one
 }
@@ -72,7 +75,7 @@ func inStartOrder(remaining []Service) (ordered []Service) {
 
 // describe completes s from systemctl show. It also returns the sockets that activate s, or the service of a socket.
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
-	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After,ExecStart", "--", s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +91,8 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 	pid, _ := strconv.Atoi(lastValue(shown, "MainPID"))
 	sockets := footprint.SocketsOfUnit(lastValue(shown, "Id"), pid)
 	s.Listens, s.FollowsAddresses = sockets.Listens, sockets.FollowsAddresses
+	running, _ := os.Readlink("/proc/" + strconv.Itoa(pid) + "/exe") // a stopped unit has no process
+	s.Programs = programNames(shown, running)
 
 	triggers, err := units(ctx, list("TriggeredBy"))
 	for _, name := range list("TriggeredBy") {
@@ -96,4 +101,19 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 		}
 	}
 	return append(withSockets, s), err
+}
+
+// programNames returns the file names of the programs in the ExecStart lines of systemctl show, and of the running program,
+// which differs if a script has started it. It returns no arguments, because they may be secret.
+func programNames(shown, running string) (names []string) {
+	for line := range strings.Lines(shown) {
+		if command, isStart := strings.CutPrefix(line, "ExecStart={ path="); isStart {
+			program, _, _ := strings.Cut(command, " ; ")
+			names = append(names, path.Base(program))
+		}
+	}
+	if running != "" {
+		names = append(names, path.Base(strings.TrimSuffix(running, " (deleted)"))) // as after an upgrade of its package
+	}
+	return slices.Compact(names)
 }

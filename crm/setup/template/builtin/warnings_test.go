@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/service/inspect"
 	"systole/crm/setup/template/form"
 )
 
@@ -25,6 +26,32 @@ func TestChoicesNameTheirOrigins(t *testing.T) {
 		form.Choice{Name: "tiebreaker", Value: "192.0.2.1", Origin: "detected: the default gateway"}, form.Choice{Name: "fencing", Value: "none", Origin: "your answer"})
 	prepare(t, c, 1, "vip address=192.0.2.10")
 	want(map[string]string{}, form.Choice{Name: "address", Value: "192.0.2.10", Origin: "saved on b in /etc/systole/templates/vip"})
+}
+
+func TestADatabaseIsKnownByItsProgram(t *testing.T) {
+	for _, row := range []struct {
+		program, answers string
+		refused          bool
+	}{
+		{"mariadbd", "", true},
+		{"postgres", "runs=once", true},
+		{"mysqld_safe", "", true},
+		{"mariadbd", "accept-separate-data=yes", false},
+		{"gunicorn", "", false},
+	} {
+		c := debianPair()
+		for i := range c.Machines {
+			c.Machines[i].Units["shopdb"] = inspect.Unit{Name: "shopdb"}
+		}
+		c.Machines[1].Services = map[string][]inspect.Service{"shopdb": {{Name: "shopdb", Programs: []string{row.program}}}}
+		site, _, err := planned(c, "vip address=192.0.2.10 service=shopdb "+row.answers)
+		if refused := strings.Contains(fmt.Sprint(err), "shopdb, which runs "+row.program+", has separate data"); refused != row.refused {
+			t.Errorf("%+v: %v", row, err)
+		}
+		if asked := site.Questions(*c).Services; !slices.Contains(asked, "shopdb") {
+			t.Errorf("%+v: the machines are asked for the programs of %q", row, asked)
+		}
+	}
 }
 
 func TestAdvice(t *testing.T) {

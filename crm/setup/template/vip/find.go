@@ -22,10 +22,14 @@ const (
 )
 
 func (v *Values) Questions(template.Cluster) inspect.Questions {
-	return inspect.Questions{
+	q := inspect.Questions{
 		Units: slices.Concat(servers.Units(servers.Web), servers.Units(servers.DNS)),
 		Ports: []uint16{httpPort, httpsPort, template.DNSPort},
 	}
+	if v.Unit != "" {
+		q.Services = []string{template.UnitName(v.Unit)}
+	}
+	return q
 }
 
 // finder has the Find functions of the variables.

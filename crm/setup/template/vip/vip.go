@@ -184,13 +184,38 @@ func (v *Values) requireAcceptance(d *template.Design) {
 		d.Configuration = accepted
 		return
 	}
-	const consequence = "after a failover, clients would not see what they wrote before"
 	d.Acceptance = template.Acceptance{
 		Question: fmt.Sprintf("Each machine has its own database, so %s.\n"+
 			"Does %s replicate its data by itself, or may the databases differ", consequence, v.Unit),
-		Refusal: fmt.Sprintf("%s has separate data on each machine, so %s; to fail over with the data, use crm template "+
-			"service; if the database replicates itself, specify %s=yes", v.Unit, consequence, risk.AcceptSeparate),
+		Refusal:       separateDataRefusal(v.Unit),
 		Configuration: accepted,
+	}
+}
+
+const consequence = "after a failover, clients would not see what they wrote before"
+
+func separateDataRefusal(database string) string {
+	return fmt.Sprintf("%s has separate data on each machine, so %s; to fail over with the data, use crm template "+
+		"service; if the database replicates itself, specify %s=yes", database, consequence, risk.AcceptSeparate)
+}
+
+// databaseLaunchers are programs that start a database server as their child.
+var databaseLaunchers = []string{"mysqld_safe", "mariadbd-safe", "mysqld_multi", "mariadbd-multi", "pg_ctl", "pg_ctlcluster"}
+
+// checkProgram refuses a database under a unit name that does not reveal it. [Values.Design] knows only the name.
+func (v *Values) checkProgram(p *template.Planner) {
+	if v.Clone != "" || v.AcceptsSeparateData || risk.IsDatabase(v.Unit) {
+		return
+	}
+	for _, m := range p.Cluster.Machines {
+		for _, service := range m.Services[template.UnitName(v.Unit)] {
+			for _, program := range service.Programs {
+				if risk.IsDatabase(program) || slices.Contains(databaseLaunchers, program) {
+					p.Refuse("%s", separateDataRefusal(v.Unit+", which runs "+program+","))
+					return
+				}
+			}
+		}
 	}
 }
 
@@ -198,6 +223,7 @@ func (v *Values) requireAcceptance(d *template.Design) {
 func (v *Values) Plan(p *template.Planner) {
 	if !p.Loaded {
 		v.Claim.check(p)
+		v.checkProgram(p)
 	}
 	p.CheckCluster()
 	p.PrepareMachines(nil)
