@@ -75,6 +75,23 @@ func Find(root *cib.Element, marks Marks) Secrets {
 	return f.found
 }
 
+// AlertPayloads returns the templates and headers of a CIB's alerts. A receiver may want its key there under any name, so they
+// must not leave the cluster. [Find] has only those that are known to contain a password.
+func AlertPayloads(root *cib.Element) Secrets {
+	configuration := cmp.Or(root.Child("configuration"), root)
+	f := finder{rules.NewSets(configuration), nil, Secrets{}}
+	isPayload := func(name, _ string) bool {
+		name = strings.ToLower(name)
+		return name == "template" || strings.Contains(name, "header")
+	}
+	for alert := range configuration.Child("alerts").Each("alert") {
+		for _, set := range parameterSets(alert) {
+			f.pairs(f.Resolve(set), isPayload)
+		}
+	}
+	return f.found
+}
+
 type finder struct {
 	*rules.Sets
 	marks Marks
@@ -118,7 +135,7 @@ func (f finder) marked(e *cib.Element, inherited []*cib.Element) {
 	}
 }
 
-// parameterSets returns the instance_attributes of a resource and of its operations.
+// parameterSets returns the instance_attributes of a resource and of its operations, or of an alert and of its recipients.
 func parameterSets(r *cib.Element) (sets []*cib.Element) {
 	for e := range cib.All(r) {
 		if e.Name() == "instance_attributes" {

@@ -43,7 +43,7 @@ func Tree(levels Levels) *Command {
 				Long:    "Prints one line per event, in chronological order; ! marks events that need attention. If no time is given, the last 50 events are shown. You can run this command on any node, because all nodes have the same events.",
 				Example: "crm history events --around 3:00\ncrm history events --since \"yesterday 18:00\" --resource vip"},
 			{Name: "report", Args: "[-f TIME] [-t TIME] [DEST]", Short: "Collect diagnostic data from all nodes into an archive", Max: 1, Flags: reportFlags, Run: makeReport,
-				Long:    "The archive contains a table of contents and, for each node that responds, the events, logs, configuration, scheduler inputs, versions and timings. The archive covers the last 24 hours unless a time is given. Secret values, the arguments of commands, descriptions and comments are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
+				Long:    "The archive contains a table of contents and, for each node that responds, the events, logs, configuration, scheduler inputs, versions and timings. The archive covers the last 24 hours unless a time is given. Secret values, the arguments of commands, the templates and headers of alerts, descriptions and comments are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
 				Example: "crm report -f \"yesterday 2:30\" -t \"yesterday 4:00\" /tmp/night"},
 			{Name: "report __slave", Internal: true, Args: "[NAME=VALUE…]", Short: "Send this node's diagnostic data to crmsh (used by crmsh to collect a report)", Max: -1, Raw: true, Run: reportForCrmsh},
 			{Name: "configure", Short: "Change the configuration", Sub: configureCommands()},

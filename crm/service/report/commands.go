@@ -1,6 +1,7 @@
 package report
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,8 +27,34 @@ var argumentsName = regexp.MustCompile(`(?i)(args?|arguments|opts|[-_]options|pa
 // freeText collects what it masks in CIBs, because logs and messages may repeat it.
 type freeText struct{ masked []string }
 
-// mask returns a CIB without arguments, descriptions and comments.
-func (f *freeText) mask(root *cib.Element) *cib.Element { return f.maskBelow(root, false) }
+// mask returns a CIB without arguments, descriptions, comments, and the templates and headers of alerts.
+func (f *freeText) mask(root *cib.Element) *cib.Element {
+	payloads := redact.AlertPayloads(root)
+	for _, payload := range payloads.Values() {
+		var document any
+		if json.Unmarshal([]byte(payload), &document) != nil {
+			document = payload
+		}
+		f.addStrings(document)
+	}
+	return f.maskBelow(payloads.Mask(root), false)
+}
+
+// addStrings records the strings of a JSON document, but not its keys. A receiver may repeat one in its refusal.
+func (f *freeText) addStrings(document any) {
+	switch document := document.(type) {
+	case string:
+		f.addArguments(document)
+	case []any:
+		for _, element := range document {
+			f.addStrings(element)
+		}
+	case map[string]any:
+		for _, member := range document {
+			f.addStrings(member)
+		}
+	}
+}
 
 // maskBelow masks an element and its children. hasParameters is true within a section whose attribute sets are for agents.
 func (f *freeText) maskBelow(e *cib.Element, hasParameters bool) *cib.Element {

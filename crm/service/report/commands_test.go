@@ -45,13 +45,17 @@ const withCommands = `<cib><configuration><crm_config/>
 <nvpair id="i2" name="stop" value="/bin/job --password=Zq-named Zq-beside"/></instance_attributes>
 <meta_attributes id="m"><nvpair id="m1" name="description" value="Zq-meta"/></meta_attributes>
 <operations><op id="o" name="monitor" interval="10s"/></operations></primitive>
-<bundle id="box"><podman image="i" options="-e PIN=Zq-container"/></bundle></resources><constraints/></configuration>
+<bundle id="box"><podman image="i" options="-e PIN=Zq-container"/></bundle></resources><constraints/>
+<rsc_defaults><meta_attributes id="d"><nvpair id="shared" name="body" value='["Zq-shared"]'/></meta_attributes></rsc_defaults>
+<alerts><alert id="pager" path="webhook"><instance_attributes id="a"><nvpair id="a1" name="template" value='{"routing_key":"Zq-routing","to":[{"id":"Zq-nested"}]}'/></instance_attributes>
+<recipient id="r" value="https://example.org/"><instance_attributes id="ra"><nvpair id-ref="shared" name="template"/></instance_attributes></recipient></alert>
+<alert id="own" path="/bin/notify"><instance_attributes id="b"><nvpair id="b1" name="headers" value="X-Route:Zq-header"/></instance_attributes></alert></alerts></configuration>
 <status><node_state id="1" uname="alpha"><lrm id="1"><lrm_resources><lrm_resource id="job"><lrm_rsc_op id="h" exit-reason="refused Zq-joined, Zq-beside"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>`
 
 // echo is a node whose programs repeat their arguments.
 type echo struct{ talker }
 
-const echoed = `monitor of job on alpha called: Zq-joined, "Zq&long", Zq-quoted, Zq1, Zq-beside, Zq-former; log in with Zq-text`
+const echoed = `monitor of job on alpha called: Zq-joined, "Zq&long", Zq-quoted, Zq1, Zq-beside, Zq-former, Zq-routing, Zq-nested, Zq-header; log in with Zq-text`
 
 func (echo) CIB(context.Context, bool) (api.CIBReply, error) {
 	return api.CIBReply{XML: withCommands}, nil
