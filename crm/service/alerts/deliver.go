@@ -45,6 +45,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 		c.Params = maps.Clone(params)
 		c.Recipient = params[c.ID]
 		delete(c.Params, c.ID)
+		c.account = c.logins.accountFor(c)
 		deliver := runAgent
 		if c.IsBuiltin() {
 			deliver = builtins[c.Path].deliver
@@ -61,6 +62,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	case r.Reason == "":
 		return nil
 	case isA[passwordError](rawErr):
+		c.logins.keep(c, r.Reason)
 		return passwordError{errors.New(r.Reason)}
 	case isA[permanentError](rawErr):
 		return permanentError{errors.New(r.Reason)}

@@ -24,8 +24,9 @@ type Call struct {
 	// Connected is to be called when a connection is open, before anything is written. An error ends the attempt. It may be nil.
 	Connected func() error
 
-	logins *logins // may be nil
-	isTest bool    // an administrator has asked for it
+	logins  *logins  // may be nil
+	account *account // in logins; set when the secrets are filled in, and nil without credentials
+	isTest  bool     // an administrator has asked for it
 }
 
 func (c Call) checkConnection() error {
@@ -71,11 +72,12 @@ type Dispatcher struct {
 	problems problemState
 	logins   logins
 	number   atomic.Uint64 // the last Call.Number
+	began    atomic.Bool   // Began has been true, so Known is no replay of an old configuration
 
 	mu      sync.Mutex // guards this group of fields; the goroutine of Run owns the next
 	inbox   []input
 	wakeup  chan struct{}
-	failing map[string]error        // the error of the last attempt, by target ID
+	failing map[string]failure      // by target ID
 	queues  map[string]*targetQueue // by target ID
 
 	last    *cib.CIB // the last CIB processed; nil until Began is true
@@ -100,8 +102,9 @@ type targetQueue struct {
 
 // NewDispatcher returns an idle Dispatcher. Set its exported fields, and then call Run.
 func NewDispatcher() *Dispatcher {
-	return &Dispatcher{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]error{},
-		problems: problemState{ledger: Ledger{}, senders: map[string]*sender{}, unsaved: make(chan struct{}, 1), unshared: make(chan struct{}, 1)}}
+	unsaved := make(chan struct{}, 1)
+	return &Dispatcher{wakeup: make(chan struct{}, 1), queues: map[string]*targetQueue{}, failing: map[string]failure{}, logins: logins{unsaved: unsaved},
+		problems: problemState{ledger: Ledger{}, senders: map[string]*sender{}, unsaved: unsaved, unshared: make(chan struct{}, 1)}}
 }
 
 // Observe queues a new version of the CIB. It never blocks.
@@ -175,6 +178,7 @@ func (t *Dispatcher) process(item input, now time.Time) {
 		t.last = nil
 		if t.Began(item.cib) {
 			t.last = item.cib
+			t.began.Store(true)
 		}
 		hasAlerts := item.cib.Configuration().Child("alerts").Child("alert") != nil
 		if before == nil || t.last == nil || !hasAlerts {

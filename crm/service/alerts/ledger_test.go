@@ -18,6 +18,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"systole/crm/cib"
 	"systole/crm/problem"
 	"systole/crm/service/alerts/alerttest"
 )
@@ -265,6 +266,48 @@ func TestRefusedPasswordIsPaused(t *testing.T) {
 	attemptOnce(t, d, with("old"), true)
 	attemptOnce(t, d, with("old"), true)
 	expect("after the pause", 4)
+}
+
+func TestReloadKeepsTheFailureAndThePause(t *testing.T) {
+	addr, count := refuseLogins(t)
+	file := LedgerFile(filepath.Join(t.TempDir(), "alerts"))
+	with := func(password string) Target {
+		return Target{Alert: "m", ID: "m1", Path: "mail", Recipient: "a@b.c", Params: map[string]string{"server": addr, "user": "u", "password": password}}
+	}
+	finished := make(chan struct{})
+	close(finished)
+	d := realDispatcher()
+	d.Storage = file
+	reload := func() {
+		d.saveLedger(finished)
+		d = realDispatcher()
+		d.Storage = file
+		d.Known = func() *cib.CIB { return state0(t, "", "") } // the log has not been replayed yet
+		d.loadLedger()
+	}
+	_ = d.Try(t.Context(), Call{Target: with("hush"), Event: lost})
+	for range 2 {
+		reload()
+		if got := d.Undelivered(); len(got) != 1 || !strings.Contains(got[0].Cause, "535") {
+			t.Errorf("the problems after a reload are %v", got)
+		}
+		if got := attemptOnce(t, d, with("hush"), true); got.Outcome != badPassword || !strings.Contains(got.Error, "535") || count.Load() != 1 {
+			t.Errorf("after a reload: %+v, and %d logins", got, count.Load())
+		}
+	}
+	if text, _ := file.Load(); strings.Contains(string(text), "hush") {
+		t.Errorf("the password is in %s", text)
+	}
+	attemptOnce(t, d, with("corrected"), true)
+	_ = d.Try(t.Context(), Call{Target: with("hush"), Event: lost})
+	if count.Load() != 3 {
+		t.Errorf("%d logins after a correction and a test, want 3", count.Load())
+	}
+	d.recordAttempt(t.Context(), with("corrected"), nil)
+	reload()
+	if got := d.Undelivered(); got != nil {
+		t.Errorf("the problems after a delivery and a reload are %v", got)
+	}
 }
 
 func TestLongTextFitsAChat(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -260,9 +261,16 @@ func (t *Dispatcher) expireReceipts() (needed bool) {
 	return len(targets) > 0
 }
 
+// savedState is what a Storage holds. Only the receipts are shared with other nodes.
+type savedState struct {
+	Receipts      Ledger                  `json:"receipts"`
+	Failures      map[string]failure      `json:"failures,omitempty"`       // by target ID
+	RefusedLogins map[string]savedRefusal `json:"refused_logins,omitempty"` // by account
+}
+
 // loadLedger reads the saved ledger. Without it, the other nodes' receipts are used, and at worst some alerts are repeated.
 func (t *Dispatcher) loadLedger() {
-	var saved Ledger
+	var saved savedState
 	text, err := t.Storage.Load()
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, &saved)
@@ -271,9 +279,13 @@ func (t *Dispatcher) loadLedger() {
 		t.Log.Warn("cannot read the record of delivered alerts, so some may be repeated", "err", err)
 		return
 	}
+	t.logins.restore(saved.RefusedLogins)
+	t.mu.Lock()
+	maps.Copy(t.failing, saved.Failures)
+	t.mu.Unlock()
 	t.problems.mu.Lock()
 	defer t.problems.mu.Unlock()
-	t.problems.ledger.merge(saved)
+	t.problems.ledger.merge(saved.Receipts)
 }
 
 // saveLedger writes the ledger after each change, until finished is closed. No delivery waits for the disk.
@@ -287,7 +299,7 @@ func (t *Dispatcher) saveLedger(finished <-chan struct{}) {
 			}
 			<-t.problems.unsaved
 		}
-		text, err := json.Marshal(t.MergeLedger(nil))
+		text, err := json.Marshal(savedState{Receipts: t.MergeLedger(nil), Failures: t.failingTargets(), RefusedLogins: t.logins.saved()})
 		if err == nil {
 			err = t.Storage.Save(text)
 		}

@@ -393,7 +393,7 @@ func (s *sender) deliverHere(ctx context.Context, to Target, m Message, due []pr
 	case a.Outcome == outdated:
 	case a.Outcome == rejected && s.endsOwnFailure(to, due): // if that opened the problem again, the two messages could alternate for ever
 	default:
-		s.recordAttempt(ctx, to.ID, err)
+		s.recordAttempt(ctx, to, err)
 	}
 	return a
 }

@@ -29,7 +29,7 @@ func (t *Dispatcher) deliver(ctx context.Context, c Call) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, min(c.timeLimit(), time.Until(deadline)))
 		err := t.Deliver(attempt, c)
-		t.recordAttempt(attempt, c.ID, err)
+		t.recordAttempt(attempt, c.Target, err)
 		cancel()
 		wait := retryInterval
 		if b, ok := errors.AsType[busyError](err); ok && extensionLeft > 0 {
@@ -66,33 +66,50 @@ func (t *Dispatcher) currentTarget(id string) (Target, bool) {
 func (t *Dispatcher) Try(ctx context.Context, c Call) error {
 	c.logins, c.isTest = &t.logins, true
 	err := t.Deliver(ctx, c)
-	t.recordAttempt(ctx, c.ID, err)
+	t.recordAttempt(ctx, c.Target, err)
 	if err == nil {
 		t.retryAfterTest(c.Target)
 	}
 	return err
 }
 
+// failure says why the last attempt to deliver to a target has failed. It contains no secret.
+type failure struct {
+	Alert string `json:"alert"`
+	Error string `json:"error"`
+}
+
 // recordAttempt notes whether a target works. A busy recipient and a cancelled attempt say nothing about that.
-func (t *Dispatcher) recordAttempt(ctx context.Context, target string, err error) {
+func (t *Dispatcher) recordAttempt(ctx context.Context, to Target, err error) {
 	if !isA[busyError](err) && !errors.Is(ctx.Err(), context.Canceled) {
-		t.setFailure(target, err)
+		t.setFailure(to, err)
 	}
 }
 
-func (t *Dispatcher) setFailure(target string, err error) {
+func (t *Dispatcher) setFailure(to Target, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failing[target] = err
-	if err == nil {
-		delete(t.failing, target)
+	before := t.failing[to.ID]
+	delete(t.failing, to.ID)
+	if err != nil {
+		t.failing[to.ID] = failure{Alert: to.Alert, Error: err.Error()}
+	}
+	if t.failing[to.ID] != before {
+		wake.Nudge(t.problems.unsaved)
 	}
 }
 
 func (t *Dispatcher) isFailing(target string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.failing[target] != nil
+	_, failing := t.failing[target]
+	return failing
+}
+
+func (t *Dispatcher) failingTargets() map[string]failure {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.failing)
 }
 
 // Undelivered returns a problem for each target to which the last attempt has failed. A nil Dispatcher has none.
@@ -100,18 +117,15 @@ func (t *Dispatcher) Undelivered() (all []problem.Problem) {
 	if t == nil {
 		return nil
 	}
-	t.mu.Lock()
-	failing := maps.Clone(t.failing)
-	t.mu.Unlock()
-	for id, err := range failing {
-		to, configured := t.currentTarget(id)
-		if !configured {
-			t.setFailure(id, nil)
+	began := t.began.Load()
+	for id, f := range t.failingTargets() {
+		if _, configured := t.currentTarget(id); began && !configured {
+			t.setFailure(Target{ID: id}, nil)
 			continue
 		}
 		p := problem.Problem{Kind: problem.Undelivered, Subject: id, SeenBy: t.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Summary: fmt.Sprintf("The alert %s cannot be delivered from node %s", to.Alert, t.Node), Nodes: []string{t.Node},
-			Cause: "The last attempt failed: " + OneLine(err.Error()) + ".", Command: "crm alert test " + to.Alert}
+			Summary: fmt.Sprintf("The alert %s cannot be delivered from node %s", f.Alert, t.Node), Nodes: []string{t.Node},
+			Cause: "The last attempt failed: " + OneLine(f.Error) + ".", Command: "crm alert test " + f.Alert}
 		p.Remedy = fmt.Sprintf("Fix the cause, then run %q on %s.", p.Command, t.Node)
 		all = append(all, p)
 	}
