@@ -31,11 +31,17 @@ type receipt struct {
 type receiptState string
 
 const (
-	pending   receiptState = "pending"   // the recipient does not have it
-	uncertain receiptState = "uncertain" // the recipient may have it
-	received  receiptState = "received"
-	refused   receiptState = "refused" // the recipient has refused it for good
+	pending       receiptState = "pending"   // the recipient does not have it
+	uncertain     receiptState = "uncertain" // the recipient may have it
+	received      receiptState = "received"
+	refused       receiptState = "refused"        // the recipient has refused it for good, and has no earlier version
+	updateRefused receiptState = "update-refused" // the recipient has refused it for good, but has an earlier version
 )
+
+// mayBeKnown reports whether the recipient may have heard of the problem, and so needs its end.
+func (s receiptState) mayBeKnown() bool { return s == uncertain || s == received || s == updateRefused }
+
+func (s receiptState) isRefusal() bool { return s == refused || s == updateRefused }
 
 // receiptLifetime is how long the receipts of ended problems and of deleted recipients are kept.
 const receiptLifetime = 7 * 24 * time.Hour
@@ -74,13 +80,16 @@ func (l Ledger) record(to Target, problems []problem.Problem, state receiptState
 	key := to.ledgerKey()
 	for _, p := range problems {
 		earlier := l[key][p.ID()]
-		hasOpening := earlier.State != pending && !earlier.Problem.Over()
+		hasOpening := earlier.State.mayBeKnown() && !earlier.Problem.Over()
 		if state == uncertain && (hasOpening || p.Over()) {
 			continue // the recipient may still have only the earlier version, so the difference must remain
 		}
 		r := receipt{Problem: p, State: state, Order: max(earlier.Order+1, now.UnixMicro()), At: now}
 		if state == refused {
 			r.Settings = to.settingsDigest()
+			if hasOpening && earlier.State != uncertain { // whoever refuses a repetition has hardly taken the original
+				r.State = updateRefused
+			}
 		}
 		l.put(key, r)
 	}
@@ -179,7 +188,7 @@ func (l Ledger) follow(to Target, w wanted, now time.Time) (changed bool) {
 	}
 	for id, r := range l[key] {
 		_, ended := w.ended[id]
-		neverSent := ended && r.State == pending
+		neverSent := ended && !r.State.mayBeKnown()
 		if !r.Problem.Over() && (neverSent || w.endedByOlderDC[id]) {
 			r.Problem.Until = now
 			l.note(key, r.Problem, received, now)
@@ -196,7 +205,7 @@ func (l Ledger) due(to Target, w wanted) (due []problem.Problem) {
 		p, sendable := w.sendable[id]
 		switch {
 		case r.Problem.Over():
-		case ended && r.State != pending:
+		case ended && r.State.mayBeKnown():
 			r.Problem.Until = until
 			due = append(due, r.Problem)
 		case sendable && to.wantsProblem(p) && r.lacks(p, to):
@@ -212,7 +221,7 @@ func (r receipt) lacks(p problem.Problem, to Target) bool {
 	switch {
 	case r.State == pending, r.State == uncertain:
 		return true
-	case r.State == refused && r.Settings != to.settingsDigest():
+	case r.State.isRefusal() && r.Settings != to.settingsDigest():
 		return true
 	}
 	return p.Graver(r.Problem) || p.Severity != r.Problem.Severity
@@ -239,8 +248,12 @@ func (l Ledger) known(to Target, unrecorded []problem.Problem) (known []problem.
 // forgetRefusals makes the open problems that a recipient has refused due again.
 func (l Ledger) forgetRefusals(to Target, now time.Time) {
 	for _, r := range l[to.ledgerKey()] {
-		if r.State == refused && !r.Problem.Over() {
+		switch {
+		case r.Problem.Over():
+		case r.State == refused:
 			l.note(to.ledgerKey(), r.Problem, pending, now)
+		case r.State == updateRefused:
+			l.note(to.ledgerKey(), r.Problem, uncertain, now)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/mail"
 	"net/textproto"
 	"path/filepath"
 	"slices"
@@ -117,6 +118,63 @@ func TestRefusedProblemHoldsUpNoOther(t *testing.T) {
 			r.hold(situation(both))
 			r.expect(t, offline, down)
 		})
+	}
+}
+
+func TestRefusedMailIsSplit(t *testing.T) {
+	second := down
+	second.Subject, second.Summary = "db", "db runs nowhere"
+	for _, poison := range []problem.Problem{down, second, offline} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newChatRig(t)
+			r.Observe(state0(t, people, state("a", `crmd="online"`, "")))
+			synctest.Wait()
+			r.answer.Store(new(func(c Call) error {
+				somebody := &mail.Address{Address: "a@b.c"}
+				if strings.Contains(string(composeMail(c, somebody, somebody)), poison.Summary) {
+					return permanentError{errors.New("554")}
+				}
+				return nil
+			}))
+			all := []problem.Problem{down, second, offline}
+			r.hold(situation(all, all...))
+			opened := strings.Join(r.all(), "\n")
+			if got := r.attempts.Load(); got != 4 {
+				t.Errorf("%d attempts, want one for all and one for each", got)
+			}
+			r.answerWith(nil)
+			for len(all) > 0 {
+				r.hold(situation(all[1:], over(all[0])))
+				all = all[1:]
+			}
+			closed := strings.TrimPrefix(strings.Join(r.all(), "\n"), opened)
+			for _, p := range []problem.Problem{down, second, offline} {
+				want := p.ID() != poison.ID()
+				if strings.Contains(opened, p.Summary) != want || strings.Contains(closed, p.Summary) != want {
+					t.Errorf("%s is refused; wrong mails about %s: %q", poison.ID(), p.ID(), r.all())
+				}
+			}
+		})
+	}
+}
+
+func TestEndIsSentOnlyIfSomeVersionHasArrived(t *testing.T) {
+	to := Target{ID: "w1", Path: "webhook", kinds: []Kind{Problem}}
+	ended := wanted{ended: map[string]time.Time{down.ID(): now}}
+	for before, wantEnds := range map[receiptState]int{pending: 0, uncertain: 0, received: 1} {
+		for _, tested := range []bool{false, true} {
+			l := Ledger{}
+			l.note(to.ledgerKey(), down, before, now)
+			l.record(to, []problem.Problem{down}, refused, now)
+			l.record(to, []problem.Problem{down}, refused, now)
+			if tested {
+				l.forgetRefusals(to, now)
+			}
+			l.follow(to, ended, now)
+			if due := l.due(to, ended); len(due) != wantEnds || len(l.open()) != wantEnds {
+				t.Errorf("%s, then refused (tested: %v): due are %v, and open %v", before, tested, due, l.open())
+			}
+		}
 	}
 }
 

@@ -180,7 +180,8 @@ type sender struct {
 	began, exchanged time.Time // the first and the last exchange of ledgers
 	failures         int       // failed rounds in a row
 	timeoutFactor    int
-	via              string // the node that has delivered the last message
+	via              string     // the node that has delivered the last message
+	singly           problemSet // those of a refused mail that have yet to be tried in a mail of their own
 }
 
 // startSenders starts a sender for each recipient that lacks something and has none.
@@ -271,15 +272,24 @@ func (t *Dispatcher) endsOwnFailure(to Target, due []problem.Problem) bool {
 
 // send delivers one message about due problems, records the result, and returns how long to pause.
 func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) time.Duration {
-	if !to.batches() { // take turns, so that a message on which the server fails holds up no other
+	suspects := lists.Filter(due, func(p problem.Problem) bool { return s.singly.has(p.ID()) })
+	s.singly = setOf(suspects)
+	if len(suspects) > 0 {
+		due = suspects
+	}
+	alone := !to.batches() || len(suspects) > 0
+	if alone { // take turns, so that a message on which the server fails holds up no other
 		due = []problem.Problem{due[s.failures%len(due)]}
 	}
-	event, worthSending := s.compose(to, due)
+	event, worthSending := s.compose(to, due, alone)
 	if !worthSending {
 		s.record(to, due, received)
 		return 0
 	}
-	waiting := s.takeWaiting(to) // a mail takes along the events that wait for the next one
+	var waiting []Call
+	if !alone {
+		waiting = s.takeWaiting(to) // a mail takes along the events that wait for the next one
+	}
 	m := Message{Recipient: s.key, Timeout: to.timeLimit() * time.Duration(s.timeoutFactor), Number: s.number.Add(1)}
 	for _, c := range waiting {
 		m.Events = append(m.Events, c.Event)
@@ -297,6 +307,10 @@ func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) tim
 		return 0
 	case rejected:
 		s.Log.Warn("alert refused", "alert", to.Alert, "recipient", to.ID, "event", event.Text(), "err", result.Error)
+		if !alone && (len(due) > 1 || len(waiting) > 0 || mentionsOthers(event, due[0])) { // the refusal may be meant for any part
+			s.singly = setOf(due)
+			return 0
+		}
 		s.record(to, due, refused)
 		return 0
 	case outdated:
@@ -311,8 +325,16 @@ func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) tim
 	return retryInterval
 }
 
+// mentionsOthers reports whether a mail about p tells of other problems too.
+func mentionsOthers(e Event, p problem.Problem) bool {
+	return slices.ContainsFunc(slices.Concat(e.Incidents, e.Unresolved), func(in incident.Incident) bool {
+		return slices.ContainsFunc(in.Causes, func(cause problem.Problem) bool { return cause.ID() != p.ID() })
+	})
+}
+
 // compose returns the event for due problems. A mail is about incidents, and is needless if earlier mails cover the problems.
-func (s *sender) compose(to Target, due []problem.Problem) (e Event, worthSending bool) {
+// With alone, it leaves out other incidents, and the other problems that the recipient has not received.
+func (s *sender) compose(to Target, due []problem.Problem, alone bool) (e Event, worthSending bool) {
 	if !to.batches() {
 		return problemEvent(s.Node, due[0], time.Now()), true
 	}
@@ -332,13 +354,20 @@ func (s *sender) compose(to Target, due []problem.Problem) (e Event, worthSendin
 	known := ps.ledger.known(to, lists.Filter(history, ofOlderRelease))
 	ps.mu.Unlock()
 	isKnown := setOf(known)
-	for _, p := range due { // an end closes an incident, also if the opening was refused or is uncertain
+	if isDue := setOf(due); alone {
+		shown = lists.Filter(shown, func(p problem.Problem) bool { return isDue.has(p.ID()) || isKnown.has(p.ID()) })
+	}
+	for _, p := range due { // an end closes an incident, also if the opening is uncertain or an update was refused
 		if p.Over() && !isKnown.has(p.ID()) {
 			p.Until = time.Time{}
 			known = append(known, p)
 		}
 	}
-	return incidentEvent(s.Node, incident.Update{At: time.Now(), Before: known, Changed: due, Open: shown})
+	e, worthSending = incidentEvent(s.Node, incident.Update{At: time.Now(), Before: known, Changed: due, Open: shown})
+	if alone {
+		e.Unresolved = nil
+	}
+	return e, worthSending
 }
 
 func (s *sender) record(to Target, problems []problem.Problem, state receiptState) {
