@@ -49,7 +49,9 @@ type Config struct {
 	LeftBehind func() (from, until time.Time)
 	// Manages reports whether the cluster may change an instance. Only then are the disks compared. Nil means always.
 	Manages func(instance string) bool
-	Log     *slog.Logger // nil discards
+	// KernelLog returns the newest messages of the kernel. Nil reads those of this machine.
+	KernelLog func() string
+	Log       *slog.Logger // nil discards
 }
 
 // Agent is safe for concurrent use.
@@ -68,6 +70,9 @@ func New(cfg Config) *Agent {
 	}
 	if cfg.LeftBehind == nil {
 		cfg.LeftBehind = func() (from, until time.Time) { return from, until }
+	}
+	if cfg.KernelLog == nil {
+		cfg.KernelLog = kernelLog
 	}
 	if cfg.Manages == nil {
 		cfg.Manages = func(string) bool { return true }
@@ -383,6 +388,10 @@ func (m mirror) monitor(ctx context.Context) error {
 		m.resetConnection(ctx)
 		s, err = m.requireUp(ctx)
 	}
+	mayChange := !m.op.IsProbe() && m.cfg.Manages(cmp.Or(m.op.Instance, m.op.Resource))
+	if err == nil && mayChange && m.reconnectAfterStranger(ctx, s) {
+		s, err = m.requireUp(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -392,7 +401,7 @@ func (m mirror) monitor(ctx context.Context) error {
 		if m.outdateIfLeftBehind(ctx, s) {
 			s = s.outdated()
 		}
-		if m.cfg.Manages(cmp.Or(m.op.Instance, m.op.Resource)) {
+		if mayChange {
 			stalled = m.compare(ctx, s)
 		}
 		m.report(ctx, s)

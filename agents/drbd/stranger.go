@@ -1,0 +1,43 @@
+package drbd
+
+import (
+	"context"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file keeps a stranger from ending the mirror. When a machine fails to prove that it knows the secret, DRBD goes to
+// StandAlone, and no longer waits for the real peer. Only the kernel's log tells that from a split brain, or from an
+// administrator's "drbdadm disconnect", both of which must last.
+
+// reconnectAfterStranger offers a new connection if a failed authentication has ended the last one. It reports whether it has.
+func (m mirror) reconnectAfterStranger(ctx context.Context, s State) bool {
+	if !s.Alone || !authenticationEnded(m.cfg.KernelLog(), m.name) {
+		return false
+	}
+	m.cfg.Log.Warn("a machine without the mirror's secret was refused; waiting for the peer again", "rsc", m.op.Resource)
+	return m.adm(ctx, "connect", m.name) == nil
+}
+
+// authenticationEnded reports whether a resource's latest connection has failed to authenticate.
+func authenticationEnded(kernelLog, resource string) (failed bool) {
+	for line := range strings.Lines(kernelLog) {
+		isOurs := strings.Contains(line, "drbd "+resource+":") || strings.Contains(line, "drbd "+resource+" ") // DRBD 9 adds the peer
+		switch {
+		case !isOurs:
+		case strings.HasSuffix(strings.TrimSpace(line), "Authentication of peer failed"):
+			failed = true
+		case strings.Contains(line, "conn( StandAlone ->"):
+			failed = false
+		}
+	}
+	return failed
+}
+
+// kernelLog returns the newest messages of the kernel, or "" if they cannot be read.
+func kernelLog() string {
+	text := make([]byte, 256<<10)
+	n, _ := unix.Klogctl(unix.SYSLOG_ACTION_READ_ALL, text)
+	return string(text[:max(n, 0)])
+}
