@@ -212,17 +212,12 @@ race: ## the product's tests under the race detector (PKG=./crm/node for one pac
 foreign: build ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
 	SYSTOLE_FOREIGN=1 $(call suite,./integration/namespaces/foreign,-timeout 60m $(if $(RUN),-run $(RUN)))
 
-UPGRADES = AllAtOnce|RollingUpgradeOfAPair|ChecksAcrossReleases$(if $(filter latest,$(RELEASES)),,|UpgradeMakesAPair|BesideOlderRelease)
-upgrade released library: export SYSTOLE_RELEASES = $(RELEASES)
+upgrade: build ## from the last release, built out of Git's history, to this one under load, and back; an older one is refused
+	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run 'Upgrade|ChecksAcrossReleases')
 
-upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back (RELEASES=latest for one)
-	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run '$(UPGRADES)')
-
-released: build ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool; RELEASES=latest)
-	SYSTOLE_RELEASED=1 $(call suite,./integration/namespaces/commandlines,-v $(if $(RUN),-run $(RUN)))
-
-library: ## the Go library's signatures, beside those of the releases, and a program that fetches it (RELEASES=latest)
-	SYSTOLE_RELEASED=1 $(call test,./integration/structure,-count=1 -v -run TestLibrary)
+stored-data: package ## save what a release stores as test data, for integration/stored (COMMITS=its commit; root)
+	root=$(call root,bookworm,packages); SYSTOLE_SAVE='$(COMMITS)' SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin \
+	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab $(call test,./integration/lab/systemd,-count=1 -v -run TestSaveStoredData)
 
 verify: ## what has no current verdict in one area of .ci/areas (AREA=pair; AGAIN=TestName repeats a failed test alone; root)
 	@go run ./integration/testrunner $(if $(AGAIN),-again $(AGAIN) $(AREA),$(or $(AREA),''))
@@ -261,8 +256,8 @@ oracle: build ## break sites at random; crm health must not say OK unless a clie
 		$(call suite,./integration/namespaces/oracle,-v -timeout 0 -run TestOracle)
 
 # Compressing the package would take over a minute, and each machine would have to unpack it.
-lab bench-year bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
-lab bench-year: PACKAGE_DIR = build/uncompressed
+lab bench-year bench-host stored-data: export DPKG_DEB_COMPRESSOR_TYPE = none
+lab bench-year stored-data: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	$(if $(filter systemd,$(RUN)),routing=$(call root,bookworm,routing.packages); patroni=$(call root,bookworm,patroni.packages); office=$(call root,bookworm,office.packages); servers=$(call root,bookworm,servers.packages);) \

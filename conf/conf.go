@@ -173,40 +173,14 @@ func clip(s string) string {
 
 // unknown returns the error for an unknown key, and suggests the nearest valid one.
 func unknown(key string) error {
-	best, distance := "", 4 // a greater distance is not a typo
+	var keys []string
 	for _, o := range options {
-		if d := editDistance(key, o.Key); d < distance {
-			best, distance = o.Key, d
-		}
+		keys = append(keys, o.Key)
 	}
-	if best != "" {
+	if best := plaintext.Nearest(key, keys); best != "" {
 		return fmt.Errorf("%q is unknown: did you mean %s?", clip(key), best)
 	}
 	return fmt.Errorf("%q is unknown: systole.conf(5) lists all keys", clip(key))
-}
-
-// editDistance returns the Levenshtein distance of two words. If a is much longer than b, it returns len(a) without computing it.
-func editDistance(a, b string) int {
-	if len(a) > 2*len(b)+4 {
-		return len(a)
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			replace := diagonal
-			if a[i] != b[j] {
-				replace++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(replace, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // The files in the run directory with which a daemon takes over from an earlier one.

@@ -238,17 +238,6 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestEditDistance(t *testing.T) {
-	for _, r := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"voters", "voters", 0}, {"vote", "voters", 2}, {"bidn", "bind", 2}} {
-		if got := editDistance(r.a, r.b); got != r.want {
-			t.Errorf("%q to %q: %d, want %d", r.a, r.b, got, r.want)
-		}
-	}
-}
-
 // However the file was saved, it says the same; what cannot be known is named.
 func TestTextAsPeopleSaveIt(t *testing.T) {
 	for _, text := range []string{"detect-within = 700ms\n", "\ufeffdetect-within = 700ms\r\n", "# B\xfcro\ndetect-within = “700ms”",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/conf/release"
+	"systole/resources/plaintext"
 )
 
 // Sample returns the commented sample file: every key with its default, commented out.
@@ -15,7 +16,7 @@ func Sample() string {
 	b.WriteString("# Configuration of systoled. Every setting is optional; the commented-out values\n# are the defaults. Cluster-wide settings are stored in the CIB (crm configure).\n")
 	for _, o := range options {
 		b.WriteString("\n")
-		for _, line := range wrap(o.Help, 78) {
+		for _, line := range plaintext.Wrap(strings.Fields(o.Help), 78, "", "") {
 			fmt.Fprintf(&b, "# %s\n", line)
 		}
 		b.WriteString(strings.TrimRight(fmt.Sprintf("#%s = %s", o.Key, o.Default), " ") + "\n")
@@ -57,21 +58,4 @@ func roff(s string) string {
 		s = `\&` + s
 	}
 	return s
-}
-
-// wrap breaks text into lines of at most width characters, but between words only.
-func wrap(text string, width int) []string {
-	var lines []string
-	line := ""
-	for word := range strings.FieldsSeq(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			lines = append(lines, line)
-			line = ""
-		}
-		if line != "" {
-			line += " "
-		}
-		line += word
-	}
-	return append(lines, line)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/agents/internal/ocferr"
@@ -131,7 +132,7 @@ func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, er
 }
 
 // secretOption is the shared secret in a failed command, which drbdadm quotes. The secret may have spaces.
-var secretOption = regexp.MustCompile(`--shared-secret=.*`)
+var secretOption = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`--shared-secret=.*`) })
 
 func run(ctx context.Context, path string, args ...string) (string, error) {
 	exit, err := process.Run(ctx, process.Command{Path: path, Args: args, Env: environment})
@@ -146,7 +147,7 @@ func run(ctx context.Context, path string, args ...string) (string, error) {
 		if slices.Contains(args, "dump") || slices.Contains(args, "show") {
 			exit.Stdout = nil // it has the shared secret
 		}
-		exit.Stderr = secretOption.ReplaceAll(exit.Stderr, nil)
+		exit.Stderr = secretOption().ReplaceAll(exit.Stderr, nil)
 		return "", fmt.Errorf("%s %s: exit %d: %s", path, strings.Join(args, " "), exit.Code, exit.Text())
 	}
 	return string(exit.Stdout), nil

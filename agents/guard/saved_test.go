@@ -175,25 +175,6 @@ func TestWhatANewDaemonKeeps(t *testing.T) {
 	}
 }
 
-// Releases up to 1.3.0 keep a released address guarded for 10 s.
-func TestAddressReleasedByAnOlderDaemon(t *testing.T) {
-	if !nstest.Isolated(t) {
-		return
-	}
-	w := nstest.NewWire(t)
-	kept, released := Address{w.Near, netipMust(vip6)}, Address{w.Near, netipMust(vip4)}
-	must(t, mustOpen(t).protect(kept))
-	runNft(t, fmt.Sprintf("add element netdev %s guarded4 { %s timeout 1h }", table(w.Near).Name, vip4))
-	n := mustOpen(t)
-	if known, err := n.protected(); err != nil || len(known) != 1 || known[0] != kept {
-		t.Errorf("adopted %v, want only %v: %v", known, kept, err)
-	}
-	var v View
-	if _, err := n.repair(); err != nil || v.Silenced(released) || !v.Silenced(kept) {
-		t.Errorf("silenced: the released one %t, the other %t: %v", v.Silenced(released), v.Silenced(kept), err)
-	}
-}
-
 func TestOnlyForeignCommitsAreSignalled(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return

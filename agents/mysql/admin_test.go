@@ -20,6 +20,8 @@ import (
 	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/rpc"
@@ -73,7 +75,7 @@ func (m *machine) peers() *peer.Group {
 	return &peer.Group{Server: &dbserver.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
 }
 
-func (m *machine) holds(p Position) bool {
+func (m *machine) holds(p gtid.Position) bool {
 	s, _ := readServer(m.operation()) // with the agent's account, since root's password may have changed
 	s.Dialect = m.dialect
 	c := s.Connect()
@@ -346,9 +348,9 @@ func TestUnequalCopyDoesNotJoin(t *testing.T) {
 }
 
 func TestDataOfAnotherClusterIsNotPromoted(t *testing.T) {
-	foreign := Instance{Node: "a", Term: 2, Nonce: "z", History: []Promotion{{Term: 1, Nonce: "y"}, {Term: 2, Nonce: "z"}}}
-	notes := map[string]Note{"a": {Role: RolePrimary, Term: 1, Nonce: "x"}}
-	if v, err := Judge(Facts{Self: "a", Instances: []Instance{foreign}, Notes: notes}); err == nil {
+	foreign := lineage.Instance{Node: "a", Term: 2, Nonce: "z", History: []lineage.Promotion{{Term: 1, Nonce: "y"}, {Term: 2, Nonce: "z"}}}
+	notes := map[string]lineage.Note{"a": {Role: lineage.RolePrimary, Term: 1, Nonce: "x"}}
+	if v, err := lineage.Judge(lineage.Facts{Self: "a", Instances: []lineage.Instance{foreign}, Notes: notes}); err == nil {
 		t.Errorf("%+v", v)
 	}
 }

@@ -14,7 +14,6 @@ import (
 // Daemon is what the agent needs of a daemon to seed and compare instances. All functions are required. It must not be copied.
 type Daemon struct {
 	// Open sends a request to [Agent.Answer] on a node. It returns the reply as soon as its first byte is written, never before.
-	// For a node whose release takes no requests, the error is [errors.ErrUnsupported].
 	Open func(ctx context.Context, node string, q Request) (io.ReadCloser, error)
 	// Manages reports whether the cluster may change an instance on this node, which it may not in maintenance mode.
 	Manages func(instance string) bool

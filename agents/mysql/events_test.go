@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/scheduledevents"
 	"systole/resources"
 )
@@ -106,7 +107,7 @@ func testAlteredEvents(t *testing.T) {
 	if now := b.word(kept); now != made {
 		t.Errorf("the events were\n%s\nand are\n%s", made, now)
 	}
-	c.settle("a holds everything", func() bool { return c.note("a").Role == RoleReplica && c.protected("a")() }, "b", "a")
+	c.settle("a holds everything", func() bool { return c.note("a").Role == lineage.RoleReplica && c.protected("a")() }, "b", "a")
 
 	b.exec("ALTER EVENT shop.three DISABLE") // the record still says that it is enabled
 	b.kill()

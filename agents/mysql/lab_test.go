@@ -24,6 +24,7 @@ import (
 	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -490,9 +491,9 @@ func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 	c.t.Fatalf("never: %s; monitors say %v; kept %v", what, output, c.kept)
 }
 
-func (c *clone) note(node string) Note {
+func (c *clone) note(node string) lineage.Note {
 	c.t.Helper()
-	n, err := ParseNote(c.kept[node]["db-lineage"])
+	n, err := lineage.ParseNote(c.kept[node]["db-lineage"])
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -715,7 +716,7 @@ func testCutOffReplicaResigns(t *testing.T) {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
 	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
-	if n := c.note("b"); n.State != StateOut {
+	if n := c.note("b"); n.State != lineage.StateOut {
 		t.Errorf("note of b: %v", n)
 	}
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
@@ -743,7 +744,7 @@ func testWithoutDC(t *testing.T) {
 	a.do(resources.ActionStop, resources.OK)
 	a.probe(resources.NotRunning)
 	c.deaf = false
-	if n := c.note("a"); n.Role != RolePrimary {
+	if n := c.note("a"); n.Role != lineage.RolePrimary {
 		t.Errorf("note of a: %v", n)
 	}
 	a.do(resources.ActionStart, resources.OK)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
@@ -150,7 +151,7 @@ func TestReplicaConfirmsOnlyWhenItKeepsUp(t *testing.T) {
 		}
 		a.do(resources.ActionMonitor, resources.DegradedPromoted)
 		b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
-		if _, is := c.note("a").Member("b"); !is || c.note("b").State != StateOut {
+		if _, is := c.note("a").Member("b"); !is || c.note("b").State != lineage.StateOut {
 			t.Errorf("notes %v", c.kept)
 		}
 		lock.Close()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
@@ -252,7 +253,7 @@ func testReplicaResignsBeforeItFetchesAgain(t *testing.T) {
 	b.stopReplica("IO_THREAD")
 	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
 	b.exec(dialect.StartReplica[b.dialect])
-	if n := c.note("b"); n.State != StateOut && !dialect.Traits[b.dialect].KeepsBacklog {
+	if n := c.note("b"); n.State != lineage.StateOut && !dialect.Traits[b.dialect].KeepsBacklog {
 		t.Errorf("note of b: %v", n)
 	}
 	c.settle("b holds everything again", c.protected("b"), "a", "b")

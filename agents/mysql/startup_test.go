@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/mysql/internal/lineage"
 	"systole/resources"
 )
 
@@ -72,7 +73,7 @@ func TestNewPrimaryDoesNotWaitForItsReplica(t *testing.T) {
 	b.do(resources.ActionPromote, resources.OK)
 	a.op.Meta["notify_type"], a.op.Meta["notify_operation"] = "post", "promote"
 	a.do(resources.ActionNotify, resources.OK)
-	if n := c.note("a"); n.Role != RoleDemoted {
+	if n := c.note("a"); n.Role != lineage.RoleDemoted {
 		t.Errorf("the notification has done the monitor's work: %v", n)
 	}
 	a.notices(func() {})
@@ -97,13 +98,13 @@ func TestRefusedPromotionIsNoFailure(t *testing.T) {
 }
 
 func TestCommitsDoNotRelyOnADroppedReplica(t *testing.T) {
-	note := Note{Role: RolePrimary, Term: 1, Gen: 3, With: []Member{{Node: "c", Gen: 3}}}
-	for state, want := range map[State]bool{StateIn: false, StateAcking: false, StateOut: true} {
-		s := Sight{Connected: []string{"c"}, Confirming: 1, Notes: map[string]Note{
-			"b": {Role: RoleReplica, Term: 1, Gen: 1, State: state},
-			"c": {Role: RoleReplica, Term: 1, Gen: 3, State: StateAcking},
+	note := lineage.Note{Role: lineage.RolePrimary, Term: 1, Gen: 3, With: []lineage.Member{{Node: "c", Gen: 3}}}
+	for state, want := range map[lineage.State]bool{lineage.StateIn: false, lineage.StateAcking: false, lineage.StateOut: true} {
+		s := lineage.Sight{Connected: []string{"c"}, Confirming: 1, Notes: map[string]lineage.Note{
+			"b": {Role: lineage.RoleReplica, Term: 1, Gen: 1, State: state},
+			"c": {Role: lineage.RoleReplica, Term: 1, Gen: 3, State: lineage.StateAcking},
 		}}
-		if got := PlanMembers(note, s).Wait; got != want {
+		if got := lineage.PlanMembers(note, s).Wait; got != want {
 			t.Errorf("b is %s: commits wait: %v, want %v", state, got, want)
 		}
 	}

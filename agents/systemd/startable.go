@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"systole/agents/process"
 	"systole/resources/servers"
@@ -109,14 +110,14 @@ func (l launch) blocker(ctx context.Context, runs bool) error {
 		return err
 	}
 	output := testComplaint(exit)
-	lacksSharedFile := !runs && anyShared(ctx, pathInText.FindAllString(output, -1)...) // such as a log below the document root
+	lacksSharedFile := !runs && anyShared(ctx, pathInText().FindAllString(output, -1)...) // such as a log below the document root
 	if lacksSharedFile || l.awaitsDirectory(output) {
 		return nil
 	}
 	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, output)
 }
 
-var pathInText = regexp.MustCompile(`/[^\s"'():,;]+`)
+var pathInText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`/[^\s"'():,;]+`) })
 
 // testComplaint returns the reason why a test has failed. HAProxy begins its lines with a level and its process ID.
 func testComplaint(exit process.Exit) string {

@@ -33,6 +33,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/consensus/membership"
+	"systole/crm/consensus/releasegate"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
@@ -45,6 +46,7 @@ import (
 	"systole/crm/readiness/samefiles"
 	"systole/crm/readiness/standby"
 	"systole/crm/service/alerts"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/database"
 	"systole/crm/service/dlm"
@@ -80,6 +82,7 @@ type daemon struct {
 	timing lease.Timing
 	wire   *transport.Secure // the encrypted sockets to other nodes
 	fabric *transport.Mesh   // the links to all nodes, on top of wire
+	gated  *releasegate.Gate // fabric without the nodes whose release is too old
 	guard  *guard.Guard      // silences virtual IPs when the lease ends; nil if the kernel cannot
 	deputy *deputy           // stops the resources if this process dies; nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
@@ -111,7 +114,7 @@ func (d *daemon) run(ctx context.Context) error {
 	if err := d.openNetwork(); err != nil {
 		return err
 	}
-	defer d.fabric.Close()
+	defer d.gated.Close()
 	local, err := d.listen()
 	if err != nil {
 		return err
@@ -175,6 +178,7 @@ func (d *daemon) openNetwork() error {
 	own := append([]string{first}, more...)
 	d.wire.SendFrom(own)
 	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: own, Peers: known})
+	d.gated = releasegate.New(d.fabric, d.id.Node, d.askRelease, d.log.With("part", "membership"))
 	return nil
 }
 
@@ -262,19 +266,19 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
-		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
+		Fabric: d.gated, Clock: store.Boottime, Alarm: alarm, Ending: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(cpuSampler).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.gossipStates, Warnings: d.warnings, Problems: d.problems,
 		LostAddress: d.lostAddress, Assess: d.assess,
-		Lookup: gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
+		Lookup: gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(d.fenceUnlessRefused),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.leaseFile(),
 		Alerts: alerts.Deliverer{WithSecrets: d.secrets.WithSecrets}.Deliver,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
-		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
+		Local:  local, Access: apiserver.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
 		Watchdog: d.watchdogTime(), Wire: pairNetwork{d.log, &d.networks, d.wire},
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.metricsSource), Realtime: realtime, Stop: func(cause string) { stop(cleanStop(cause)) },
@@ -295,13 +299,13 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		}
 		c.Deputy = d.deputy
 	}
+	if err := d.openGossip(c.Witness); err != nil { // before the node, whose first message makes the gate ask for a release
+		return err
+	}
 	if d.node, err = node.New(c); err != nil {
 		return err
 	}
 	late.node.Store(d.node)
-	if err := d.openGossip(c.Witness); err != nil {
-		return err
-	}
 	if err := d.dir.Bootstrapped(); err != nil {
 		return err
 	}
@@ -387,7 +391,7 @@ func (d *daemon) native(id resources.AgentID) bool {
 
 // peerClient returns an HTTP client for requests to other nodes. The host in a URL is the node's name.
 func (d *daemon) peerClient() *http.Client {
-	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC)}
+	return &http.Client{Transport: transport.RoundTripper(d.gated, transport.ProtoRPC)}
 }
 
 // members returns the current members. The cluster directory is only the fallback, because it lags by some seconds after a join.
@@ -477,6 +481,9 @@ func (d *daemon) warnings(ctx context.Context) []string {
 	}
 	if d.admin == nil {
 		return out
+	}
+	for _, p := range d.refusedNodes() {
+		out = append(out, p.Cause)
 	}
 	if d.node.Store().Snapshot().Index == 0 { // no Raft entry is applied yet; the other checks would block on the member list
 		return append(out, d.admin.JoinWarnings()...)

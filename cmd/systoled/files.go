@@ -142,7 +142,7 @@ func (l *lateNode) Remember(ctx context.Context, t command.Told) {
 type leaseFile struct {
 	path string
 	// mapped has four words in native byte order, each written atomically: incarnation, end, policy and index. The policy
-	// is the low byte of its word. The rest of that word is the usual length of a lease, which older releases ignore.
+	// is the low byte of its word. The rest of that word is the usual length of a lease.
 	mapped *leaseWords
 
 	mu     sync.Mutex   // guards the field spared

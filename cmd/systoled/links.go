@@ -71,7 +71,7 @@ func (d *daemon) maintainLinks(ctx context.Context) error {
 
 // problems returns the problems that the daemon's own services have found on this node.
 func (d *daemon) problems() []problem.Problem {
-	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
+	return slices.Concat(d.refusedNodes(), d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
 		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), d.fullRunDir())
 }
 

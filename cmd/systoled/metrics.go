@@ -11,9 +11,9 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/conf/release"
-	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/consensus/transport"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/service/metrics"
 )
@@ -34,7 +34,7 @@ func (d *daemon) metricsSource() metrics.Source {
 		Directors:        ownDirectors(),
 	}
 	s.Problems, _ = d.node.Backend().Problems(context.Background()) // the local backend never fails here
-	if forecaster, ok := d.node.Backend().(api.Forecaster); ok {
+	if forecaster, ok := d.node.Backend().(apiserver.Forecaster); ok {
 		f, _ := forecaster.Failover(context.Background(), false) // never fails either
 		s.Conditions = f.Conditions
 	}

@@ -67,6 +67,15 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+func TestReloadFromAnOldReleaseIsRefused(t *testing.T) {
+	d := startWitness(t)
+	before := d.describe()
+	before.Release = "1.3.0"
+	if err := before.checkSuccessor(d.conf); err == nil || !strings.Contains(err.Error(), "runs Systole 1.3.0") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAddressOnNoInterfaceIsReported(t *testing.T) {
 	d := &daemon{conf: conf.Default()}
 	d.id.Addr = "192.0.2.77:7737"

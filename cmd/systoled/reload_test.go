@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/node/leaseholder"
 )
 
@@ -25,17 +24,6 @@ func TestBackWithALeaseOfItsOwn(t *testing.T) {
 	} {
 		if got := w.renewed(before, step.now); got != step.want {
 			t.Errorf("%s: back is %v, want %v", step.what, got, step.want)
-		}
-	}
-}
-
-// Nodes upgraded at the same moment from a release that did not take turns must not restart together.
-func TestTurnsOfAnEarlierRelease(t *testing.T) {
-	s := api.Status{Nodes: []api.NodeStatus{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
-	for i, n := range s.Nodes {
-		s.Node = n.Name
-		if got, want := untilTurn(s), time.Duration(i)*restartSlot; got != want {
-			t.Errorf("%s waits for %v, want %v", n.Name, got, want)
 		}
 	}
 }

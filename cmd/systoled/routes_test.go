@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/crm/service/cluster"
+	"systole/crm/service/rpc"
 	"systole/integration/loopback"
 )
 
@@ -20,7 +22,7 @@ const (
 	memberPaths = `token remove rotate-keys welcome call-back links use-links
 		database dlm/has dlm/conflict drill/boot inspect report/pack secret/since secret/take validate/ask
 		fencing/ask fencing/read fencing/write fencing/run fencing/lock
-		files/scan files/read files/install files/apply files/named lvs/directors lvs/facts lvs/visitors
+		files/scan files/read files/apply files/named lvs/directors lvs/facts lvs/visitors
 		readiness readiness/control readiness/move readiness/needs readiness/ask/usage readiness/ask/skew
 		readiness/ask/ports readiness/ask/visit readiness/ask/probe readiness/ask/standby readiness/ask/sync
 		readiness/ask/addresses readiness/ask/report readiness/ask/traces readiness/ask/left-behind`
@@ -31,11 +33,11 @@ func TestNonMemberIsRefusedOnAllButTheOpenPaths(t *testing.T) {
 	d := startWitness(t)
 	member := clientOf(t, d, d.dir)
 	var token cluster.TokenReply
-	if err := api.AskNode(t.Context(), member, "n1", "/rpc/cluster/token", api.MaxBody, cluster.TokenRequest{}, &token); err != nil {
+	if err := rpc.AskNode(t.Context(), member, "n1", "/rpc/cluster/token", api.MaxBody, cluster.TokenRequest{}, &token); err != nil {
 		t.Fatal(err)
 	}
 	join := cluster.JoinOptions{Dir: t.TempDir(), Host: d.fabric.Addr(), Token: token.Token, Node: "n2",
-		Addr: loopback.Reserve(t).String(), Now: time.Now, Force: true}
+		Addr: loopback.Reserve(t).String(), Now: time.Now, Force: true, Version: release.Version()}
 	if _, err := cluster.Join(t.Context(), join); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +49,7 @@ func TestNonMemberIsRefusedOnAllButTheOpenPaths(t *testing.T) {
 
 	// No route takes a number, so one that admits the sender reports a bad request, and does nothing.
 	ask := func(c *http.Client, path string) error {
-		return api.AskNode(t.Context(), c, "n1", "/rpc/cluster/"+path, api.MaxBody, 1, nil)
+		return rpc.AskNode(t.Context(), c, "n1", "/rpc/cluster/"+path, api.MaxBody, 1, nil)
 	}
 	const refusal = "node n2 is not in the cluster yet: start systoled there"
 	for path := range strings.FieldsSeq(memberPaths) {

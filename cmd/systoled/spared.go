@@ -9,10 +9,9 @@ import (
 )
 
 // This file stores which resources are "spared": allowed to keep running after the lease has expired, and for how long. The
-// record has its own file beside the lease file, because release 1.0.0 rejects a lease file of another size.
+// record has its own file beside the lease file, whose size is fixed.
 
-// sparedRecord is the content of that file. It is valid only for the lease of its Incarnation: an older release leaves a
-// stale file behind.
+// sparedRecord is the content of that file. It is valid only for the lease of its Incarnation.
 type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared

@@ -48,7 +48,8 @@ install -d "$work/DEBIAN"
 files=$(cd "$work" && find usr/sbin usr/lib/pacemaker usr/share/pacemaker usr/share/man/man8 usr/share/bash-completion/completions/crm \
 	! -type d ! -name 'systole*' | sort | sed -E 's,.*,/& /&.distrib,; s,(/[^ ]*/)crm(\.8\.gz)? .*,\1crm\2 \1crmsh\2,')
 for script in preinst postinst prerm postrm; do
-	awk -v files="$files" '$0 == "@FILES@" { $0 = files } { print }' "$here/$script" >"$work/DEBIAN/$script"
+	sed -e "/^@REFUSE_OLD@/{r $here/refuse-old" -e 'd}' "$here/$script" | sed "s/@OLDEST@/$(cat "$here/../release/OLDEST")/g" |
+		awk -v files="$files" '$0 == "@FILES@" { $0 = files } { print }' >"$work/DEBIAN/$script"
 	chmod 755 "$work/DEBIAN/$script"
 done
 install -m 644 "$here/triggers" "$work/DEBIAN/"

@@ -18,6 +18,7 @@ check() {
 	for program in systoled crm systole-tools; do
 		[[ -x $1/$program ]] || fail "nothing was installed: $1/$program is missing; run \"make build\" first"
 	done
+	if has_systemd; then sed "s/@OLDEST@/$(cat conf/release/OLDEST)/g" conf/packaging/refuse-old | sh -e; fi
 	[[ -z $(find agents cmd conf crm resources -name '*.go' ! -name '*_test.go' -newer "$1/crm" -print -quit) ]] ||
 		echo "warning: the sources are newer than $1/crm; run \"make build\" and install again" >&2
 }

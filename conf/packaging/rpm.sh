@@ -45,6 +45,8 @@ cp -a "$work/tree/usr/lib/pacemaker" "$work/tree/usr/libexec/" # where pcs on RH
 		%install
 		mkdir -p %{buildroot}
 		cp -a $work/tree/. %{buildroot}/
+		%pre
+		$(sed -e "s/@OLDEST@/$(cat "$here/../release/OLDEST")/g" -e 's/%/%%/g' "$here/refuse-old")
 		%post
 		$(sed 1d "$here/postinst")
 		%preun

@@ -3,7 +3,7 @@
 //
 // [Look] returns a [Sight], which is one user's filtered view of a CIB. A server shows the user [Sight.Shown], applies the
 // user's changes to that, and merges them back with [Sight.Change], so that no error can name a hidden element. Package
-// crm/api does this for every kind of client; no other package should.
+// crm/service/apiserver does this for every kind of client; no other package should.
 //
 // The rules are those in the manuals of pcs and crmsh. A permission covers the elements that it selects and their
 // descendants. The closest one wins; for the same element, deny beats write, and write beats read. A change that makes the

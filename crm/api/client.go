@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"systole/crm/problem"
 )
 
 // Client sends requests to one daemon. It is safe for concurrent use and keeps connections open.
@@ -84,6 +86,11 @@ func (c *Client) Propose(ctx context.Context, p Proposal) (ProposeReply, error) 
 // Status returns the state of the cluster as the daemon sees it.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	return get[Status](ctx, c, PathStatus)
+}
+
+// Problems returns what is wrong now, as the answering node knows it, the worst first. It needs neither quorum nor a DC.
+func (c *Client) Problems(ctx context.Context) ([]problem.Problem, error) {
+	return get[[]problem.Problem](ctx, c, PathProblems)
 }
 
 // Settle waits until the DC has done everything that follows from the changes committed before the call, or until the
@@ -225,7 +232,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	return nil
 }
 
-// Open sends a request and returns the body of a successful answer. Use it for a [Stream].
+// Open sends a request and returns the body of a successful answer. Use it for a stream of bytes.
 func (c *Client) Open(ctx context.Context, method, path string, in any) (io.ReadCloser, error) {
 	var body io.Reader
 	if in != nil {
@@ -234,7 +241,7 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 			return nil, fmt.Errorf("cannot build the request %s %s: %w", method, path, err)
 		}
 		if len(b) > MaxBody { // the daemon would close the connection, and its reason could be lost
-			return nil, bodyTooLarge(MaxBody)
+			return nil, BodyTooLarge(MaxBody)
 		}
 		body = bytes.NewReader(b)
 	}
@@ -243,13 +250,13 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 		return nil, fmt.Errorf("cannot build the request %s %s: %w", method, path, err)
 	}
 	if u := cmp.Or(PeerFrom(ctx).User, c.user); u != "" {
-		req.Header.Set(userHeader, u)
+		req.Header.Set(UserHeader, u)
 	}
 	if caller := cmp.Or(PeerFrom(ctx).Caller, c.caller); caller != "" {
-		req.Header.Set(callerHeader, url.QueryEscape(caller))
+		req.Header.Set(CallerHeader, url.QueryEscape(caller))
 	}
 	if PeerFrom(ctx).Account {
-		req.Header.Set(accountHeader, "yes")
+		req.Header.Set(AccountHeader, "yes")
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
@@ -292,7 +299,7 @@ func (c *Client) connectionError(err error) error {
 	}
 	message := fmt.Sprintf("cannot reach systoled at %s (is it running? %s)", c.name, howToStart(defaultClusterDir))
 	if !errors.Is(err, syscall.ENOENT) && !errors.Is(err, syscall.ECONNREFUSED) {
-		message += ": " + rootCause(err).Error()
+		message += ": " + RootCause(err).Error()
 	}
 	return &Error{Code: CodeNotConnected, Message: message}
 }
@@ -308,8 +315,8 @@ func howToStart(clusterDir string) string {
 	return check + ". On a new machine, first run crm cluster init or crm cluster join"
 }
 
-// rootCause returns the error of the system call or the timeout behind a network error, and otherwise the error itself.
-func rootCause(err error) error {
+// RootCause returns the error of the system call or the timeout behind a network error, and otherwise the error itself.
+func RootCause(err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
 	}

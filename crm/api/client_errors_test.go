@@ -30,7 +30,7 @@ func TestRootCause(t *testing.T) {
 		"timed out":               context.DeadlineExceeded,
 		"to a: wrong certificate": errors.New("wrong certificate"),
 	} {
-		if got := rootCause(fmt.Errorf("to a: %w", err)).Error(); got != want {
+		if got := RootCause(fmt.Errorf("to a: %w", err)).Error(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

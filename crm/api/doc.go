@@ -1,9 +1,7 @@
 // Package api is the daemon's HTTP API, with JSON bodies. Tools use it on the local socket, and nodes on the node port.
 //
-// It has three parts: the types of requests and answers, a [Client], and a [Handler], which answers requests with the help of a
-// [Backend] (crm/node). Scripts read the types ("-o json"), so their fields must never change their meaning.
-// The Handler decides who may ask, before it reads the body of a request. On the local socket the kernel says which
-// user it is.
+// It is the only package that other Go programs may import. It has the types of requests and answers, and a [Client]; the daemon's
+// side is crm/service/apiserver. Scripts read the types ("-o json"), so their fields must never change their meaning.
 package api
 
 // Socket is where the daemon listens by default. The environment variable SocketEnv or the option --socket can
@@ -19,7 +17,7 @@ const (
 const (
 	PathCIB            = "/v1/cib"           // GET ?local=&status=: CIBReply. POST Proposal: ProposeReply
 	PathStatus         = "/v1/status"        // GET: Status
-	PathFailover       = "/v1/failover"      // GET ?plain=: forecast.Forecast
+	PathFailover       = "/v1/failover"      // GET ?plain=: the failover forecast
 	PathProblems       = "/v1/problems"      // GET: []problem.Problem, the worst first
 	PathWatch          = "/v1/watch"         // GET ?after=INDEX: JSON lines of Event
 	PathSettle         = "/v1/settle"        // GET ?timeout=DURATION: Settled
@@ -32,7 +30,7 @@ const (
 	PathFenceConfirm   = "/v1/fence/confirm" // POST FenceRequest: nothing
 	PathFenceHistory   = "/v1/fence/history" // GET ?target=: []FenceEvent. DELETE ?target=
 	PathFenceDevices   = "/v1/fence/devices" // GET ?target=: []FenceDevice
-	PathDirectors      = "/v1/directors"     // GET: []NodeDirectors, of the whole cluster
+	PathDirectors      = "/v1/directors"     // GET: the IPVS directors of each node
 	PathTiming         = "/v1/timing"        // GET: Timing
 	PathHistory        = "/v1/history"       // GET: []Change
 	PathHistoryVersion = "/v1/history/show"  // GET ?version=: CIBReply

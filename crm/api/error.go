@@ -1,12 +1,11 @@
 package api
 
 import (
-	"context"
 	"errors"
-	"net/http"
+	"fmt"
 )
 
-// This file has the errors of the API. Handler sends them with an HTTP status, and Client returns them to the tools,
+// This file has the errors of the API. The daemon sends them with an HTTP status, and Client returns them to the tools,
 // which end with their exit status.
 
 // The exit statuses in the API's answers. They are those of Pacemaker's tools; see crm/exit.
@@ -48,34 +47,10 @@ func ExitCode(err error) int {
 	return CodeError
 }
 
-// asError converts any error into an [Error].
-func asError(err error) *Error {
-	if e, ok := errors.AsType[*Error](err); ok {
-		return e
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return &Error{Code: CodeTimeout, Message: err.Error()}
-	}
-	return &Error{Code: CodeError, Message: err.Error()}
-}
+// MaxBody is the largest request in bytes: enough for a CIB of 10 MB in JSON.
+const MaxBody = 32 << 20
 
-// httpStatus returns the HTTP status for an exit status. The body has the exact code.
-func httpStatus(code int) int {
-	switch code {
-	case 0:
-		return http.StatusOK
-	case CodePrivilege:
-		return http.StatusForbidden
-	case CodeUsage, CodeConfig:
-		return http.StatusBadRequest
-	case CodeNoSuch:
-		return http.StatusNotFound
-	case CodeOld, CodeExists, CodeUnsafe:
-		return http.StatusConflict
-	case CodeUnavailable, CodeTemporary, CodeQuorum, CodeNoDC:
-		return http.StatusServiceUnavailable
-	case CodeTimeout:
-		return http.StatusGatewayTimeout
-	}
-	return http.StatusInternalServerError
+// BodyTooLarge returns the error for a request of more than limit bytes.
+func BodyTooLarge(limit int64) error {
+	return &Error{Code: CodeUsage, Message: fmt.Sprintf("the request body is larger than %d bytes; split it into smaller requests", limit)}
 }

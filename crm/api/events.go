@@ -3,22 +3,16 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"iter"
-	"net/http"
-	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"systole/crm/problem"
-	"systole/crm/status"
 	"systole/resources"
 )
 
-// This file serves the history of the cluster ("crm history events"), also as a stream of new events.
+// This file reads the history of the cluster ("crm history events"), also as a stream of new events.
 
 // EventKind is what a [HistoryEvent] is about.
 type EventKind string
@@ -77,15 +71,6 @@ type HistoryEvent struct {
 	Affected []string `json:"affected,omitempty"`
 }
 
-// Concerns reports whether the event is about a resource, one of its instances or the node that it ran on, or about another
-// object with this id.
-func (e HistoryEvent) Concerns(id string) bool {
-	same := func(name string) bool {
-		return name == id || status.BaseName(name) == id || name == status.BaseName(id)
-	}
-	return slices.ContainsFunc(e.Resources, same) || slices.ContainsFunc(e.Affected, same) || slices.Contains(e.Objects, id)
-}
-
 // EventQuery selects events. The zero value selects all.
 type EventQuery struct {
 	Since, Until time.Time // both included; zero means no limit
@@ -104,6 +89,12 @@ func CompareEvents(a, b string) int {
 	i, m := eventID(a)
 	j, n := eventID(b)
 	return cmp.Or(cmp.Compare(i, j), cmp.Compare(m, n))
+}
+
+// IsEventID reports whether a text has the form of [HistoryEvent.ID].
+func IsEventID(id string) bool {
+	index, _ := eventID(id)
+	return index != 0
 }
 
 func eventID(id string) (index, n uint64) {
@@ -139,67 +130,10 @@ func (q EventQuery) pairs() []string {
 	return []string{"since", at(q.Since), "until", at(q.Until), "node", q.Node, "resource", q.Resource, "after", q.After, "last", last}
 }
 
-// eventQuery reads a query from the parameters of a request.
-func eventQuery(v url.Values) (q EventQuery, err error) {
-	at := func(name string) (t time.Time) {
-		if text := v.Get(name); text != "" && err == nil {
-			if t, err = time.Parse(time.RFC3339, text); err != nil {
-				err = &Error{Code: CodeUsage, Message: fmt.Sprintf("%s=%q is not a valid time; use the form 2026-03-09T04:05:06Z", name, text)}
-			}
-		}
-		return t
-	}
-	q = EventQuery{Since: at("since"), Until: at("until"), Node: v.Get("node"), Resource: v.Get("resource"), After: v.Get("after")}
-	if text := v.Get("last"); text != "" && err == nil {
-		if q.Last, err = strconv.Atoi(text); err != nil || q.Last < 1 {
-			err = &Error{Code: CodeUsage, Message: fmt.Sprintf("last=%q is not a valid event count", text)}
-		}
-	}
-	if index, _ := eventID(q.After); q.After != "" && index == 0 && err == nil {
-		err = &Error{Code: CodeUsage, Message: fmt.Sprintf("after=%q is not a valid event ID", q.After)}
-	}
-	return q, err
-}
-
 // Newest returns the last q.Last of the events; all if that is 0.
 func (q EventQuery) Newest(events []HistoryEvent) []HistoryEvent {
 	if q.Last > 0 && len(events) > q.Last {
 		return events[len(events)-q.Last:]
 	}
 	return events
-}
-
-// events answers PathEvents.
-func (h Handler) events(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		h.reply(w, r, nil, &Error{Code: CodeUsage, Message: "the request's parameters cannot be read"})
-		return
-	}
-	q, err := eventQuery(r.Form)
-	if err != nil || r.FormValue("follow") != "true" {
-		var out []HistoryEvent
-		if err == nil {
-			out, err = h.Backend.Events(r.Context(), q)
-		}
-		if out == nil {
-			out = []HistoryEvent{} // never null
-		}
-		h.reply(w, r, out, err)
-		return
-	}
-	stream(w, h.Backend.FollowEvents(r.Context(), q))
-}
-
-// stream sends each value as a line of JSON as soon as it comes.
-func stream[T any](w http.ResponseWriter, values iter.Seq2[T, error]) {
-	w.Header().Set("Content-Type", "application/jsonl")
-	enc, flush := json.NewEncoder(w), http.NewResponseController(w)
-	if flush.Flush() != nil { // send the headers now, so that the client knows that the request was accepted
-		return
-	}
-	for v, err := range values {
-		if err != nil || enc.Encode(v) != nil || flush.Flush() != nil {
-			return
-		}
-	}
 }

@@ -3,23 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"net"
-	"net/http"
-	"net/url"
 	"os"
-	"os/user"
-	"slices"
-	"strconv"
-
-	"golang.org/x/sys/unix"
-
-	"systole/crm/cib"
-	"systole/crm/redact"
 )
 
-// This file finds out who sends a request, and whether they may.
+// This file says who sends a request.
 
 // Peer is who sends a request. On the local socket the kernel gives UID and GID. On the node port the certificate gives
 // Node, and that node says for which User it asks.
@@ -49,15 +36,12 @@ func (p Peer) Called() string {
 	return name
 }
 
-// userHeader has the name of the user a request is for, when a node passes it on
-// or root asks in the name of somebody else ([requester]).
-const userHeader = "X-Systole-User"
-
-// accountHeader is true if the user is an account of the console.
-const accountHeader = "X-Systole-Account"
-
-// callerHeader has [Peer.Caller].
-const callerHeader = "X-Systole-Caller"
+// The headers with which a node passes a request on, or root asks in the name of somebody else.
+const (
+	UserHeader    = "X-Systole-User"    // [Peer.User]
+	AccountHeader = "X-Systole-Account" // present for [Peer.Account]
+	CallerHeader  = "X-Systole-Caller"  // [Peer.Caller]
+)
 
 type peerKey struct{}
 
@@ -70,129 +54,4 @@ func PeerFrom(ctx context.Context) Peer {
 // WithPeer returns a context for requests of p. The daemon's own requests and tests use it.
 func WithPeer(ctx context.Context, p Peer) context.Context {
 	return context.WithValue(ctx, peerKey{}, p)
-}
-
-// ConnContext must be set as http.Server.ConnContext. It finds out who is at the other end of a new connection. If that is not
-// known, the peer has UID -1 and no node, and [Access] refuses it.
-func ConnContext(ctx context.Context, c net.Conn) context.Context {
-	if n, ok := c.(interface{ PeerName() string }); ok {
-		return WithPeer(ctx, Peer{UID: -1, GID: -1, Node: n.PeerName()})
-	}
-	peer := Peer{UID: -1, GID: -1}
-	if u, ok := c.(*net.UnixConn); ok {
-		if raw, err := u.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) {
-				if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
-					peer.UID, peer.GID = int(cred.Uid), int(cred.Gid)
-				}
-			})
-		}
-	}
-	peer.User = userName(peer.UID)
-	return WithPeer(ctx, peer)
-}
-
-// Access says which local users may use the API. Other nodes always may, because they have a
-// certificate.
-type Access struct {
-	// UID is the daemon's own user, allowed beside root.
-	UID int
-	// Group is the name of the group whose members are allowed ("haclient");
-	// empty or unknown means none.
-	Group string
-	// CIB returns this node's copy of the CIB, which has the access lists (see limits.go); nil means no limits.
-	CIB func() *cib.CIB
-	// Node is this node's name.
-	Node string
-	// Private reports which parameters agents mark as private; it may be nil.
-	Private redact.Source
-}
-
-// limits reports whether the access lists apply to a peer. They always apply to console accounts, and never to root, the daemon's
-// user and hacluster. They do not apply to another node, which has already checked the requests that it forwards.
-func (a Access) limits(p Peer) bool {
-	privileged := p.UID == 0 || p.UID == a.UID || p.User == "hacluster"
-	return p.Account || a.CIB != nil && p.Node == "" && !privileged
-}
-
-// Allows reports whether a peer may use the API. It reads the members of the group from the system each time, so a change needs
-// no restart.
-func (a Access) Allows(p Peer) bool {
-	switch {
-	case p.Node != "":
-		return true
-	case p.Account:
-		return a.CIB != nil
-	case p.UID < 0:
-		return false
-	case p.UID == 0 || p.UID == a.UID:
-		return true
-	case a.Group == "":
-		return false
-	}
-	g, err := user.LookupGroup(a.Group)
-	return err == nil && slices.Contains(groupIDs(p), g.Gid)
-}
-
-// groupIDs returns the groups of a local peer: that of its process, and those of its user. An account of the console has the
-// groups of the system's user with the same name, if there is one.
-func groupIDs(p Peer) []string {
-	var ids []string
-	u, err := user.Lookup(p.User)
-	if !p.Account {
-		ids = append(ids, strconv.Itoa(p.GID))
-		u, err = user.LookupId(strconv.Itoa(p.UID))
-	}
-	if err == nil {
-		more, _ := u.GroupIds() // if the groups cannot be read, the user has no rights from them
-		ids = append(ids, more...)
-	}
-	return ids
-}
-
-func groupNames(p Peer) (names []string) {
-	for _, id := range groupIDs(p) {
-		if g, err := user.LookupGroupId(id); err == nil {
-			names = append(names, g.Name)
-		}
-	}
-	return names
-}
-
-func userName(uid int) string {
-	if uid < 0 {
-		return ""
-	}
-	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
-		return u.Username
-	}
-	return strconv.Itoa(uid)
-}
-
-// requester returns who a request is for. A node passes requests of its users on. On the local socket, root and
-// hacluster may ask in the name of somebody else; then the rights of that user count.
-func requester(r *http.Request) (Peer, error) {
-	p, name := PeerFrom(r.Context()), r.Header.Get(userHeader)
-	p.Caller, _ = url.QueryUnescape(r.Header.Get(callerHeader)) // empty if it cannot be read
-	switch {
-	case p.Node != "":
-		p.User = name
-	case r.Header.Get(accountHeader) != "":
-		if p.UID != 0 && p.UID != os.Getuid() || name == "" {
-			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of a console account", p.User)}
-		}
-		return Peer{User: name, UID: -1, GID: -1, Account: true}, nil
-	case name == "" || name == p.User: // the peer asks for itself
-	case p.UID != 0 && p.User != "hacluster":
-		return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of %s: only root and hacluster may do that", p.User, name)}
-	default:
-		u, err := user.Lookup(name)
-		if err != nil {
-			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("cannot act on behalf of %s: this machine has no such user", name)}
-		}
-		uid, uidErr := strconv.Atoi(u.Uid)
-		gid, gidErr := strconv.Atoi(u.Gid)
-		return Peer{User: u.Username, UID: uid, GID: gid, Caller: p.Caller}, errors.Join(uidErr, gidErr)
-	}
-	return p, nil
 }

@@ -2,9 +2,6 @@ package api
 
 import (
 	"time"
-
-	"systole/crm/cib"
-	"systole/crm/command"
 )
 
 // This file has the requests and answers of the API. The tools print many of them with -o json, and scripts read that:
@@ -38,27 +35,6 @@ type CIBOperation struct {
 	All bool `json:"all,omitempty"`
 }
 
-// OperationOf converts an operation into the API's form.
-func OperationOf(op cib.Op) CIBOperation {
-	out := CIBOperation{Op: Op(op.Kind), Section: op.Section, XPath: op.XPath, AllowCreate: op.AllowCreate}
-	if op.Kind == cib.OpDeleteAll {
-		out.Op, out.All = OpDelete, true
-	}
-	if op.Data != nil {
-		out.XML = string(op.Data.AppendCompact(nil))
-	}
-	return out
-}
-
-// logOp converts the operation into the form of the log.
-func (o CIBOperation) logOp() command.Op {
-	kind := cib.OpKind(o.Op)
-	if o.All && o.Op == OpDelete {
-		kind = cib.OpDeleteAll
-	}
-	return command.Op{Kind: kind, Section: o.Section, XPath: o.XPath, Data: o.XML, AllowCreate: o.AllowCreate}
-}
-
 // Proposal is a change of the CIB. The daemon adds time, user and origin; the client cannot set them.
 type Proposal struct {
 	Operations []CIBOperation `json:"operations"`
@@ -72,15 +48,6 @@ type Proposal struct {
 	Origin string `json:"origin,omitempty"`
 	// DryRun checks the change and does not make it.
 	DryRun bool `json:"dry_run,omitempty"`
-}
-
-// Ops returns the operations in the form of the log.
-func (p Proposal) Ops() []command.Op {
-	var ops []command.Op
-	for _, o := range p.Operations {
-		ops = append(ops, o.logOp())
-	}
-	return ops
 }
 
 // ProposeReply is the outcome of a proposal.

@@ -32,14 +32,13 @@ func attributesOf(previous *layout, name string, list []Attr, text string) attri
 }
 
 // attrPrefix is a node in the parser's trie of start tags. It stands for a tag and its first attribute names, such as
-// <nvpair id name. It remembers what followed the last time, so that plain.go can predict the next attribute.
+// <nvpair id name. It remembers what followed the last time, because tags repeat.
 type attrPrefix struct {
 	*layout
 	next          map[*symbol]*attrPrefix // the prefixes with one more attribute, by that attribute's name
 	predicted     *attrPrefix             // the entry of next that was used last
 	predictedName *symbol                 // the attribute name that leads to predicted
-	lastText      []byte                  // the text of this prefix's last attribute when plain.go last read it, such as ` name="ip"`
-	lastValue     string                  // the decoded value in lastText
+	lastValue     string                  // the value that this prefix's last attribute had the last time
 }
 
 // with returns the prefix extended by one attribute, or nil if the attribute is a duplicate.

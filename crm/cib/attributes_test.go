@@ -8,7 +8,7 @@ import (
 )
 
 // TestSharedNames: elements that begin with the same attributes share what they have in common, and nothing else. Every
-// way of going on from every beginning is read twice, in plain tags and in others.
+// way of going on from every beginning is read twice, with and without entities and spaces.
 func TestSharedNames(t *testing.T) {
 	var tags []string
 	for mask := range 64 {
@@ -38,13 +38,18 @@ func TestCompact(t *testing.T) {
 	const tags, each = 20000, 10
 	doc := []byte("<r>" + strings.Repeat(`<a b="1" c="2" d="3" e="4" f="5" g="6" h="7" i="8" j="9" k="0"/>`, tags) + "</r>")
 	var before, after runtime.MemStats
+	runtime.GC()
 	runtime.ReadMemStats(&before)
-	if _, err := Parse(doc); err != nil {
+	root, err := Parse(doc)
+	if err != nil {
 		t.Fatal(err)
 	}
+	runtime.GC()
 	runtime.ReadMemStats(&after)
+	runtime.KeepAlive(root)
+	runtime.KeepAlive(doc)
 	const element, attribute = 150, 10
-	if took, most := after.TotalAlloc-before.TotalAlloc, uint64(len(doc)+tags*(element+each*attribute)); took > most {
+	if took, most := int(after.HeapAlloc)-int(before.HeapAlloc), len(doc)+tags*(element+each*attribute); took > most {
 		t.Errorf("the tree takes %d bytes with its document, want at most %d", took, most)
 	}
 }

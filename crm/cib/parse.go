@@ -24,9 +24,6 @@ type Limit func(*parser)
 // MaxBytes bounds the size of the document.
 func MaxBytes(n int) Limit { return func(p *parser) { p.maxBytes = n } }
 
-// MaxDepth bounds how deeply elements nest; the root has depth 1.
-func MaxDepth(n int) Limit { return func(p *parser) { p.maxDepth = n } }
-
 // SyntaxError is a document that is not well-formed, or beyond a bound.
 type SyntaxError struct {
 	Line int // 1-based
@@ -35,60 +32,47 @@ type SyntaxError struct {
 
 func (e *SyntaxError) Error() string { return fmt.Sprintf("XML line %d: %s", e.Line, e.Msg) }
 
-// Parse reads one XML document and returns its root. It is strict about well-formedness, and refuses document types and encodings
-// other than UTF-8. Processing instructions, comments outside the root and white space around text are dropped; other comments
+// Parse reads one XML document and returns its root. It is strict about well-formedness, and refuses document types, and bytes
+// that are not UTF-8, whatever encoding is declared. Processing instructions, comments outside the root and white space around text are dropped; other comments
 // become children named "#comment". The error is a [*SyntaxError].
 func Parse(doc []byte, limits ...Limit) (*Element, error) {
-	p := newParser(len(doc), limits)
-	if len(doc) > p.maxBytes {
-		return nil, p.errorf("document of %d bytes is larger than the limit of %d", len(doc), p.maxBytes)
-	}
-	doc = bytes.TrimPrefix(doc, []byte("\xef\xbb\xbf"))
-	parsed := p.plain(doc, 0) // the fast path (plain.go) reads as far as it can
-	return p.finish(doc[parsed:], true)
-}
-
-func newParser(size int, limits []Limit) *parser {
-	p := &parser{maxBytes: DefaultMaxBytes, maxDepth: DefaultMaxDepth, line: 1, symbols: make(map[string]*symbol, 64), tag: &symbol{}, textSlabSize: min(size, textSlab)}
+	p := &parser{maxBytes: DefaultMaxBytes, line: 1, symbols: make(map[string]*symbol, 64), textSlabSize: min(len(doc), textSlab)}
 	for _, l := range limits {
 		l(p)
 	}
-	return p
-}
-
-// finish reads the rest of a document with the lexer. If plain is set, it returns to the fast path after each token.
-func (p *parser) finish(rest []byte, plain bool) (*Element, error) {
-	doc := append(make([]byte, 0, len(rest)+1), rest...) // the lexer writes into it
-	if bytes.IndexByte(doc, '\r') >= 0 {                 // line ends become \n (XML 1.0, 2.11)
-		doc = bytes.ReplaceAll(doc, []byte("\r\n"), []byte("\n"))
-		doc = bytes.ReplaceAll(doc, []byte("\r"), []byte("\n"))
+	if len(doc) > p.maxBytes {
+		return nil, p.errorf("document of %d bytes is larger than the limit of %d", len(doc), p.maxBytes)
 	}
-	in := parse.NewInputBytes(doc)
-	p.lex = xml.NewLexer(in)
+	p.lex = xml.NewLexer(parse.NewInputBytes(lexerInput(doc)))
 	for {
 		if err := p.next(); err == io.EOF {
 			return p.root, nil
 		} else if err != nil {
 			return nil, err
 		}
-		if plain {
-			in.Move(p.plain(doc, in.Offset()) - in.Offset())
-			in.Skip()
-		}
 	}
+}
+
+// lexerInput returns a copy of a document, because the lexer writes into it, and needs room for one more byte.
+func lexerInput(doc []byte) []byte {
+	doc = append(make([]byte, 0, len(doc)+1), bytes.TrimPrefix(doc, []byte("\xef\xbb\xbf"))...)
+	if bytes.IndexByte(doc, '\r') >= 0 { // line ends become \n (XML 1.0, 2.11)
+		doc = bytes.ReplaceAll(doc, []byte("\r\n"), []byte("\n"))
+		doc = bytes.ReplaceAll(doc, []byte("\r"), []byte("\n"))
+	}
+	return doc
 }
 
 // parser holds the state of one Parse. For speed, it allocates elements and values in batches ("slabs").
 type parser struct {
-	lex                *xml.Lexer
-	line               int
-	maxBytes, maxDepth int
+	lex      *xml.Lexer
+	line     int
+	maxBytes int
 
 	root    *Element
 	open    []frame            // the elements whose end tag is still to come, innermost last
 	kids    []*Element         // children of all open elements, innermost last
 	symbols map[string]*symbol // the interned names
-	tag     *symbol            // the name of the last start tag that the fast path read
 
 	elementSlabSize int // the size of the last element slab
 	elementSlab     []Element
@@ -177,8 +161,8 @@ func (p *parser) startTag(data []byte) error {
 	if len(p.open) == 0 && p.root != nil {
 		return p.errorf("second root element <%s>", name)
 	}
-	if len(p.open) >= p.maxDepth {
-		return p.errorf("elements nest deeper than %d", p.maxDepth)
+	if len(p.open) >= DefaultMaxDepth {
+		return p.errorf("elements nest deeper than %d", DefaultMaxDepth)
 	}
 	s, line := p.intern(name).noAttrs, p.line
 	for {
@@ -237,7 +221,10 @@ func (p *parser) attribute(s *attrPrefix, data []byte) (*attrPrefix, error) {
 	if next == nil {
 		return nil, p.errorf("<%s>: duplicate attribute %s", s.name, name)
 	}
-	p.addValue(p.keep(value))
+	if value != next.lastValue { // most values repeat, and can share their memory
+		next.lastValue = p.keep(value)
+	}
+	p.addValue(next.lastValue)
 	return next, nil
 }
 
@@ -294,11 +281,8 @@ func (p *parser) comment(data []byte) error {
 	if bytes.Contains(text, []byte("--")) || bytes.HasSuffix(text, []byte("-")) {
 		return p.errorf("-- inside a comment")
 	}
-	if err := p.checkChars(text); err != nil {
-		return err
-	}
-	if len(p.open) > 0 {
-		p.kids = append(p.kids, p.newElement(attributesOf(nil, commentName, nil, string(text)), p.line))
+	if len(p.open) > 0 { // a comment may be in any encoding
+		p.kids = append(p.kids, p.newElement(attributesOf(nil, commentName, nil, Clean(string(text))), p.line))
 	}
 	return nil
 }
@@ -319,9 +303,6 @@ func (p *parser) instruction() error {
 			return nil
 		case xml.AttributeToken:
 			v := strings.Trim(string(p.lex.AttrVal()), `"'`)
-			if target == "xml" && string(p.lex.Text()) == "encoding" && !strings.EqualFold(v, "utf-8") && !strings.EqualFold(v, "us-ascii") {
-				return p.errorf("encoding %q: only UTF-8 is supported", v)
-			}
 			if target == "xml" && string(p.lex.Text()) == "version" && v != "1.0" {
 				return p.errorf("XML version %q: only 1.0 is supported", v)
 			}
@@ -489,7 +470,6 @@ func (p *parser) newChildren(kids []*Element) []*Element {
 type symbol struct {
 	text    string
 	noAttrs *attrPrefix // the root of the trie for tags of this name
-	next    *symbol     // the start tag that followed this one the last time
 }
 
 func (p *parser) intern(name []byte) *symbol {

@@ -52,8 +52,7 @@ func TestParseRefuses(t *testing.T) {
 		"<a>]]></a>":         "must be escaped as ]]&gt;",
 		"<a><!-- -- --></a>": "-- inside a comment",
 		"text<a/>":           "outside the root",
-		"<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>":    "document type",
-		"<?xml version='1.0' encoding='latin1'?><a/>": "only UTF-8",
+		"<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>": "document type",
 		"<1a/>":               "not an element name",
 		"<a":                  "unterminated",
 		"<a></a":              "end tag is missing its closing >",
@@ -68,11 +67,11 @@ func TestParseRefuses(t *testing.T) {
 }
 
 func TestParseBounds(t *testing.T) {
-	deep := strings.Repeat("<a>", 30) + strings.Repeat("</a>", 30)
-	if _, err := Parse([]byte(deep), MaxDepth(29)); err == nil || !strings.Contains(err.Error(), "deeper than 29") {
+	deep := strings.Repeat("<a>", DefaultMaxDepth) + strings.Repeat("</a>", DefaultMaxDepth)
+	if _, err := Parse([]byte("<b>" + deep + "</b>")); err == nil || !strings.Contains(err.Error(), "deeper than 100") {
 		t.Errorf("depth: %v", err)
 	}
-	if _, err := Parse([]byte(deep), MaxDepth(30)); err != nil {
+	if _, err := Parse([]byte(deep)); err != nil {
 		t.Error(err)
 	}
 	if _, err := Parse([]byte(deep), MaxBytes(len(deep)-1)); err == nil || !strings.Contains(err.Error(), "larger than") {

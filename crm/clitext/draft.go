@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/isotime"
+	"systole/resources/plaintext"
 )
 
 // Draft is a configuration that is being edited. If a method returns an error, it has not changed anything.
@@ -482,7 +483,7 @@ func (d *Draft) EraseNodes() {
 
 // nearest returns a hint for an unknown word: a similar known one, if there is one.
 func nearest(word string, known []string) string {
-	if best := Nearest(word, known); best != "" {
+	if best := plaintext.Nearest(word, known); best != "" {
 		return fmt.Sprintf("did you mean %s?", best)
 	}
 	return "see \"help configure\" for the valid keywords"

@@ -104,16 +104,6 @@ func (r NodeRecord) SlowToStop() []string {
 	return slices.DeleteFunc(r.MayRun(), func(id string) bool { return r.History(id).SilencedBy(r.Incarnation) })
 }
 
-// RunsAnything reports whether a resource is recorded as running on the node.
-func (r NodeRecord) RunsAnything() bool {
-	for h := range r.Histories() {
-		if h.Last().Running() {
-			return true
-		}
-	}
-	return false
-}
-
 // ForgetHistory returns the entry that deletes the history of a resource on a node. Time, user and origin are copied from base.
 func ForgetHistory(nodeID, resource string, base Entry) Entry {
 	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", nodeID, resource), base)

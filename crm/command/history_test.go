@@ -20,23 +20,23 @@ func TestWhatArrivesByLiveMigrationRuns(t *testing.T) {
 	}
 	const stop, probe, arrive = resources.ActionStop, resources.ActionMonitor, resources.ActionMigrateFrom
 	for name, c := range map[string]struct {
-		results      []Result
-		last         resources.Action
-		mayRun, runs bool
+		results []Result
+		last    resources.Action
+		mayRun  bool
 	}{
-		"after a probe":        {[]Result{done(probe, 1, resources.NotRunning), done(arrive, 2, resources.OK)}, arrive, true, true},
-		"after a stop":         {[]Result{done(stop, 1, resources.OK), done(arrive, 2, resources.OK)}, arrive, true, true},
-		"as the first record":  {[]Result{done(arrive, 1, resources.OK)}, arrive, true, true},
-		"on its way":           {[]Result{done(stop, 1, resources.OK), pending(arrive)}, arrive, true, false},
-		"with an error":        {[]Result{done(stop, 1, resources.OK), done(arrive, 2, resources.ErrGeneric)}, arrive, true, false},
-		"stopped since":        {[]Result{done(arrive, 1, resources.OK), done(stop, 2, resources.OK)}, stop, false, false},
-		"found stopped since":  {[]Result{done(arrive, 1, resources.OK), done(probe, 2, resources.NotRunning)}, probe, false, false},
-		"being promoted since": {[]Result{done(arrive, 1, resources.OK), pending(resources.ActionPromote)}, resources.ActionPromote, true, false},
+		"after a probe":        {[]Result{done(probe, 1, resources.NotRunning), done(arrive, 2, resources.OK)}, arrive, true},
+		"after a stop":         {[]Result{done(stop, 1, resources.OK), done(arrive, 2, resources.OK)}, arrive, true},
+		"as the first record":  {[]Result{done(arrive, 1, resources.OK)}, arrive, true},
+		"on its way":           {[]Result{done(stop, 1, resources.OK), pending(arrive)}, arrive, true},
+		"with an error":        {[]Result{done(stop, 1, resources.OK), done(arrive, 2, resources.ErrGeneric)}, arrive, true},
+		"stopped since":        {[]Result{done(arrive, 1, resources.OK), done(stop, 2, resources.OK)}, stop, false},
+		"found stopped since":  {[]Result{done(arrive, 1, resources.OK), done(probe, 2, resources.NotRunning)}, probe, false},
+		"being promoted since": {[]Result{done(arrive, 1, resources.OK), pending(resources.ActionPromote)}, resources.ActionPromote, true},
 	} {
 		r := ReadRecord(editHistories(cib.New("node_state", "id", "2", "uname", "b"), c.results))
 		last, mayRun := r.History("vm").Last().Action(), slices.Contains(r.MayRun(), "vm")
-		if last != c.last || mayRun != c.mayRun || r.RunsAnything() != c.runs {
-			t.Errorf("%s: the last operation is %q, may run is %v, runs is %v", name, last, mayRun, r.RunsAnything())
+		if last != c.last || mayRun != c.mayRun {
+			t.Errorf("%s: the last operation is %q, may run is %v", name, last, mayRun)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 //	watchdog           15.5s    the timeout plus half of the ride-out (with a margin for clock drift)
 //	watchdog-ride-out  10s 9s   the two plain values
 //
-// A DC of an older release reads only the first, and waits twice that long, which covers the whole ride-out.
+// Twice the first value covers the whole ride-out.
 
 // attrWatchdogRideOut is ignored unless it agrees with the attribute watchdog, because a downgraded node rewrites only that one.
 const attrWatchdogRideOut = "watchdog-ride-out"

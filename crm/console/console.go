@@ -28,6 +28,8 @@ import (
 	"systole/crm/cli/ra"
 	"systole/crm/console/account"
 	"systole/crm/service/cluster"
+	"systole/crm/service/lvs/directorstate"
+	"systole/crm/service/rpc"
 	"systole/crm/service/secret"
 )
 
@@ -70,7 +72,7 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /configuration", s.signedIn(s.configuration))
 	mux.Handle("GET /failures", s.signedIn(s.failures))
 	mux.Handle("GET /load", s.signedIn(s.load))
-	mux.Handle("GET /directors", s.signedIn(func(r *http.Request, _ *session) (any, error) { return s.Daemon.Directors(r.Context()) }))
+	mux.Handle("GET /directors", s.signedIn(func(r *http.Request, _ *session) (any, error) { return directorstate.Ask(r.Context(), s.Daemon) }))
 	mux.Handle("GET /events", s.signedIn(s.events))
 	mux.Handle("GET /history", s.signedIn(s.history))
 	mux.Handle("GET /diff", s.signedIn(s.diff))
@@ -120,7 +122,7 @@ type identity struct {
 }
 
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
-	credentials, err := api.Decode[struct {
+	credentials, err := rpc.Decode[struct {
 		Name     string `json:"name"`
 		Password string `json:"password"`
 	}](r.Body)

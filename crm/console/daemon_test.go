@@ -25,13 +25,16 @@ import (
 	"systole/crm/cli/cmdtree"
 	"systole/crm/console/account"
 	"systole/crm/problem"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
+	"systole/crm/service/lvs/directorstate"
+	"systole/crm/service/rpc"
 	"systole/crm/service/secret"
 )
 
 // daemon is a node that keeps a CIB and carries nothing out.
 type daemon struct {
-	api.Backend
+	apiserver.Backend
 	mu      sync.Mutex
 	cib     *cib.CIB
 	index   uint64
@@ -150,8 +153,8 @@ func (d *daemon) History(context.Context) ([]api.Change, error) {
 	return d.changes, nil
 }
 
-func (d *daemon) Directors(context.Context) ([]api.NodeDirectors, error) {
-	return []api.NodeDirectors{{Node: "director-a", Directors: []control.Status{{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{Service: "tcp 10.77.0.100:80",
+func (d *daemon) Directors(context.Context) ([]directorstate.Node, error) {
+	return []directorstate.Node{{Node: "director-a", Directors: []control.Status{{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{Service: "tcp 10.77.0.100:80",
 		Servers: []director.Server{{Server: "10.77.0.13:80", State: director.StateDown, Reason: "answers <b>500</b>"}}}}}}}}, nil
 }
 
@@ -180,7 +183,7 @@ func open(t *testing.T, changes ...string) *page {
 	t.Helper()
 	d := &daemon{cib: site(t, changes...), commits: make(chan struct{}, 1), hash: alicesHash()}
 	accounts := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		k, err := api.Decode[secret.Key](r.Body)
+		k, err := rpc.Decode[secret.Key](r.Body)
 		d.mu.Lock()
 		hash := d.hash
 		d.mu.Unlock()
@@ -197,8 +200,8 @@ func open(t *testing.T, changes ...string) *page {
 		t.Fatal(err)
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	srv := &http.Server{ConnContext: api.ConnContext, Handler: api.Handler{Backend: d, Cluster: accounts, Log: quiet,
-		Access: api.Access{UID: os.Getuid(), CIB: d.now, Node: "web-1"}}.Routes()}
+	srv := &http.Server{ConnContext: apiserver.ConnContext, Handler: apiserver.Handler{Backend: d, Cluster: accounts, Log: quiet,
+		Access: apiserver.Access{UID: os.Getuid(), CIB: d.now, Node: "web-1"}}.Routes()}
 	go srv.Serve(l)
 	t.Cleanup(func() { srv.Close() })
 

@@ -12,6 +12,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/problem"
+	"systole/crm/service/failover"
 	"systole/crm/service/lvs"
 	"systole/crm/status"
 	"systole/crm/view/display"
@@ -50,7 +51,7 @@ func (s *Server) readSnapshot(ctx context.Context, last snapshot) (snapshot, err
 			return last, err
 		}
 	}
-	return snapshot{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
+	return snapshot{st, c, problems, failover.Summary(ctx, s.Daemon, st)}, nil
 }
 
 // localCIB returns this node's copy of the CIB, as the user in ctx may see it. It needs no quorum.

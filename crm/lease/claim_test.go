@@ -62,14 +62,7 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 		return derive([]time.Duration{200 * ms, 500 * ms, 500 * ms, time.Second, 2 * time.Second}[w.rng.IntN(5)])
 	}
 	timings := map[string]Timing{"x": draw(), "y": draw(), "n": draw()}
-	silent := w.rng.IntN(4) == 0 // x is of a release that does not record what it grants
-	expect := func(d *Detector) {
-		r := w.cib
-		if silent && d.dc == "x" {
-			r.Lease = timings["x"].NodeLease
-		}
-		d.Expect("n", r, w.gone)
-	}
+	expect := func(d *Detector) { d.Expect("n", w.cib, w.gone) }
 	w.node = NewNodeLease(timings["n"], "n", w.inc, stopping)
 	dcs := map[string]*Detector{"x": NewDetector(timings["x"], "x", 7, clock("x"), "")}
 	expect(dcs["x"])
@@ -87,9 +80,6 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 			leader, valid = "y", true
 			delete(dcs, "x")
 			dcs["y"] = NewDetector(timings["y"], "y", 8, clock("y"), "")
-			if silent {
-				dcs["y"].Earlier(NodeLeaseOf(timings["x"].DCLease))
-			}
 			expect(dcs["y"])
 			w.send("n", Hello{DC: "y", Term: 8})
 		}
@@ -158,12 +148,7 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 					}
 				}
 			case NodeRecord:
-				commits = append(commits, func() {
-					w.cib = e.Record
-					if silent && leader == "x" {
-						w.cib.Lease = 0
-					}
-				})
+				commits = append(commits, func() { w.cib = e.Record })
 			case NodeReady:
 				commits = append(commits, func() { w.gone = false })
 			case NodeProven:

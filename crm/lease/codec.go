@@ -14,15 +14,15 @@ import (
 const (
 	wireVersion byte = 2
 	kindBeat    byte = 'b'
-	kindStop    byte = 's' // a Beat; older releases would grant a lease, so they must not be able to read it
+	kindStop    byte = 's' // a Beat with Stopping
 	kindGrant   byte = 'g'
-	kindInterim byte = 'i' // a Grant; older releases would take up the policy, so they must not be able to read it
+	kindInterim byte = 'i' // a Grant with Interim
 	kindHello   byte = 'h'
 	kindRenew   byte = 'r'
 	kindRenewed byte = 'R'
 )
 
-// Older releases reject unknown kinds and extra bytes, but ignore a Renewed without names. So each field that was added later
+// Release 1.4.0 rejects unknown kinds and extra bytes, but ignores a Renewed without names. So each field that was added later
 // travels in such an extra Renewed. For Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached it precedes
 // the message that the field belongs to. For Record.RideOut, Grant.RidesOut and the fields about disks it follows that message.
 

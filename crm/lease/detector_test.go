@@ -136,24 +136,21 @@ func TestDetectorLoss(t *testing.T) {
 }
 
 // N4: an earlier DC may have had a longer detect-within, and granted leases that are longer than D. Their
-// length is in the CIB, or known from what that DC said on its streams.
+// length is in the CIB.
 func TestDetectorWaitsForLeasesOfEarlierDCs(t *testing.T) {
 	long := 2 * time.Second
 	for name, c := range map[string]struct {
-		former          string
-		record, earlier time.Duration
+		former string
+		record time.Duration
 	}{
-		"on record":                     {"", long, 0},
-		"told":                          {"", 0, long},
-		"on record, of the DC before":   {"n", long, 0},
-		"told, of the DC before itself": {"n", 0, long},
+		"on record":                   {"", long},
+		"on record, of the DC before": {"n", long},
 	} {
 		for _, term := range []uint64{0, 6, 7} {
 			if c.former != "" && term > 0 {
 				continue // heard since
 			}
 			d := newDCTest(t, c.former)
-			d.Earlier(c.earlier)
 			d.Expect("n", Record{Policy: PolicyStop, Lease: c.record}, false)
 			if term > 0 {
 				d.beat(hour+ms, term, stopping)

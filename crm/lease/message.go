@@ -15,7 +15,7 @@ type Record struct {
 	// its daemon and cannot renew its lease meanwhile. 0 is none, MaxRestart the longest.
 	Restart time.Duration
 	// Lease is the longest lease that any DC may have granted this node, without restart grants. The DC
-	// fills it in. 0 means that the last lease came from an older release, which does not record it.
+	// fills it in. It is 0 in a record that one of the first releases has stored.
 	Lease   time.Duration
 	RideOut RideOut // the grace period between the end of the lease and the policy
 }
@@ -50,7 +50,7 @@ type Grant struct {
 	Seq         uint64        // of that beat
 	Length      time.Duration // counted from when the beat was sent: Timing.NodeLease, or a committed restart grant
 	Interim     bool          // the record in the beat is not committed yet: the node must not take up its policy
-	RidesOut    bool          // the DC has read the record's RideOut, which an earlier release does not
+	RidesOut    bool          // the DC has read the record's RideOut
 }
 
 // Hello asks a node to acknowledge the DC's term with a beat, at once. A new DC sends it to every node, and in answer to
@@ -66,7 +66,7 @@ type Renew struct {
 	Leader  string // raft id
 	Term    uint64
 	Sent    time.Duration // on the leader's own clock
-	Lease   time.Duration // length of the leader's DC lease; 0 from older releases, which say it on their streams only
+	Lease   time.Duration // length of the leader's DC lease
 	Stalled bool          // a write to the leader's disk hangs: the voter is to test its own
 }
 
@@ -77,7 +77,7 @@ type Renewed struct {
 	Term     uint64
 	Sent     time.Duration // of the Renew
 	Commit   uint64        // commit index of the voter's raft; 0 when it does not follow this leader yet
-	Lease    time.Duration // copied from the Renew: the promise lasts long enough for this lease; 0 from older releases
+	Lease    time.Duration // copied from the Renew: the promise lasts long enough for this lease
 	Since    time.Duration // how long ago the voter last answered an older leader; 0 when it does not say
 	Writable time.Duration // answers Renew.Stalled: for how long the voter's test writes have been quick
 }

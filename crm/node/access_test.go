@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"systole/crm/api"
+	"systole/crm/service/apiserver"
 )
 
 // An operator works on a node that is not the DC: what the role allows is committed under
@@ -35,7 +36,7 @@ func TestOperatorOnAFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.until("the lists are everywhere", func() bool { return b.CIB().Section("acls") != nil && c.settled() })
-		h := api.Handler{Backend: b.Node.backend(), Log: slog.New(slog.DiscardHandler), Access: api.Access{UID: 1, Group: group.Name, CIB: b.CIB, Node: "b"}}.Routes()
+		h := apiserver.Handler{Backend: b.Node.backend(), Log: slog.New(slog.DiscardHandler), Access: apiserver.Access{UID: 1, Group: group.Name, CIB: b.CIB, Node: "b"}}.Routes()
 		as := func(who, method, path string, in, out any) string {
 			body, _ := json.Marshal(in) // plain data
 			w := httptest.NewRecorder()

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"systole/crm/consensus/store"
@@ -34,9 +33,6 @@ func (p alertPeers) Names() (others []string) {
 
 func (p alertPeers) Exchange(ctx context.Context, node string, own alerts.Ledger) (theirs alerts.Ledger, err error) {
 	err = p.rpc.call(ctx, node, pathAlertLedger, own, &theirs)
-	if errors.Is(err, errUnknownRequest) {
-		return nil, errors.ErrUnsupported
-	}
 	return theirs, err
 }
 

@@ -31,9 +31,8 @@ func (h *heartbeater) receive(all []transport.Datagram) {
 			h.log.Debug("a datagram could not be read", "from", d.Addr, "err", err)
 		}
 		for _, m := range messages {
-			b, _ := m.(lease.Beat)
-			h.pairBeats.NoteTraffic(cmp.Or(d.From, senderOf(m)), b.Incarnation)
-			if b.Node != "" {
+			h.pairBeats.NoteTraffic(cmp.Or(d.From, senderOf(m)))
+			if b, isBeat := m.(lease.Beat); isBeat && b.Node != "" {
 				h.prolong(b)
 			}
 			if !h.mode().Disconnected && (!fromDC(m) || !h.store.OnlyVoter()) {
@@ -47,8 +46,7 @@ func (h *heartbeater) receive(all []transport.Datagram) {
 	h.replies = h.replies[:0]
 }
 
-// senderOf returns the node that a message names as its sender. The transport does not know all senders: not a node that
-// was removed, and not one with an older release whose packets leave from another address.
+// senderOf returns the node that a message names as its sender. The transport does not know a node that was removed.
 func senderOf(m lease.Message) string {
 	switch m := m.(type) {
 	case lease.Beat:

@@ -17,6 +17,7 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/lease"
 	"systole/crm/node/attrs"
+	"systole/crm/service/rpc"
 )
 
 // attributes reads and writes transient node attributes. Private values, and dampened ones whose write is delayed, are not in the
@@ -36,7 +37,7 @@ type attributes struct {
 	due   chan struct{} // wakes run: an attribute may have to be written earlier
 }
 
-// UpdateAttr implements api.Backend.
+// UpdateAttr implements apiserver.Backend.
 func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	u.Node = cmp.Or(u.Node, a.name)
 	if u.Node != a.name && !slices.Contains(command.NodeNames(a.cib()), u.Node) { // at boot the CIB may not have this node yet
@@ -109,8 +110,8 @@ func (a *attributes) uncommitted() []attrs.Change {
 	return a.table.All()
 }
 
-// askOwner sends a request to the node that owns an attribute. It returns false if the owner is this node, is offline, runs an
-// older release, or does not answer within detect-within. The caller then uses this node's own table.
+// askOwner sends a request to the node that owns an attribute. It returns false if the owner is this node, is offline,
+// or does not answer within detect-within. The caller then uses this node's own table.
 func (a *attributes) askOwner(ctx context.Context, node, path string, in, out any) bool {
 	if node == a.name || !command.RecordOf(a.cib(), node).Online || !slices.Contains(a.gateway.members(), node) {
 		return false
@@ -129,7 +130,7 @@ func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []at
 	if node == "" {
 		owners = a.gateway.members()
 	}
-	answers := api.FromAll(owners, func(owner string) (kept []attrs.Change) {
+	answers := rpc.FromAll(owners, func(owner string) (kept []attrs.Change) {
 		if !a.askOwner(ctx, owner, pathAttributes, struct{}{}, &kept) {
 			return nil
 		}
@@ -184,7 +185,7 @@ func (a *attributes) run(ctx context.Context) {
 	}
 }
 
-// Attrs implements api.Backend. A value that waits to be written counts, not the old one in the CIB.
+// Attrs implements apiserver.Backend. A value that waits to be written counts, not the old one in the CIB.
 func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, error) {
 	found := a.committedAttrs(ctx, node, name)
 	for _, ch := range append(a.uncommitted(), a.uncommittedElsewhere(ctx, node)...) {

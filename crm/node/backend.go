@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/exit"
+	"systole/crm/service/apiserver"
 	"systole/resources"
 )
 
@@ -23,7 +24,7 @@ type backend struct {
 	agentList
 }
 
-var _ api.Backend = backend{}
+var _ apiserver.Backend = backend{}
 
 // failed turns an error of the CIB into one of the API. nil stays nil.
 func failed(err error) error {
@@ -39,7 +40,7 @@ func failed(err error) error {
 // agentList answers the API's requests about the installed agents.
 type agentList struct{ catalog Catalog }
 
-// Agents implements api.Backend. It lists the classes of agents, or the agents of one class. Those of OCF are written
+// Agents implements apiserver.Backend. It lists the classes of agents, or the agents of one class. Those of OCF are written
 // provider:type, unless a provider is given.
 func (a agentList) Agents(_ context.Context, class, provider string) ([]string, error) {
 	if a.catalog == nil {

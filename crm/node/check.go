@@ -128,7 +128,7 @@ func (c *checker) check(ctx context.Context, node string, within time.Duration) 
 	return a, lease.NoTrouble
 }
 
-// exchange sends one checkMessage over a new connection. An HTTP error, as from an older release, still shows that TCP works.
+// exchange sends one checkMessage over a new connection. An HTTP error still shows that TCP works.
 func (c *checker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
 	end := c.begin(node)
 	defer func() { end(err) }()

@@ -16,6 +16,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
 	"systole/crm/exit"
+	"systole/crm/service/proposal"
 )
 
 // documents answers the API's requests that read or change the CIB.
@@ -32,7 +33,7 @@ type documents struct {
 	amend   func(context.Context, command.Entry) (command.Reply, error) // changes the CIB while the peer of a pair is lost
 }
 
-// CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
+// CIB implements apiserver.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
 // node's own copy is up to date, except for a large CIB.
 func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
@@ -70,7 +71,7 @@ func (d *documents) upToDate(ctx context.Context) (api.CIBReply, error) {
 	return cibReply(s, s.CIB.Root(), true), nil
 }
 
-// Configuration implements api.Backend. It also has every committed change.
+// Configuration implements apiserver.Backend. It also has every committed change.
 func (d *documents) Configuration(ctx context.Context) (api.CIBReply, error) {
 	return d.fresh(ctx, func(c *cib.CIB) *cib.Element { return c.Root().WithChildren(c.Configuration()) },
 		func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.Configuration(ctx) })
@@ -109,9 +110,9 @@ func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBRep
 	return api.CIBReply{XML: part.String(), Version: s.CIB.Version().String(), Index: s.Index, Linearizable: linearizable}
 }
 
-// Propose implements api.Backend. It checks a change of the CIB, and commits it unless it is a dry run.
+// Propose implements apiserver.Backend. It checks a change of the CIB, and commits it unless it is a dry run.
 func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
-	if err := p.CheckSize(d.cib().Root()); err != nil {
+	if err := proposal.CheckSize(p, d.cib().Root()); err != nil {
 		return api.ProposeReply{}, err
 	}
 	e, err := d.change(ctx, p)
@@ -121,7 +122,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 	if refusal, err := d.trial(ctx, e); err != nil {
 		return api.ProposeReply{}, err
 	} else if refusal.Code != exit.OK {
-		return replyOf(proposal{Reply: refusal}), nil
+		return replyOf(proposeResult{Reply: refusal}), nil
 	}
 	c := d.cib()
 	if err := cmp.Or(watchdogTooShort(c, e), context.Cause(ctx)); err != nil {
@@ -133,7 +134,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 			return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: c.Version().String()}, nil
 		}
 		_, reply := command.Apply(c, live)
-		return replyOf(proposal{Reply: reply}), nil
+		return replyOf(proposeResult{Reply: reply}), nil
 	}
 	mode := d.mode()
 	if mode.RefusesChanges || waitsAlone(mode) {
@@ -149,7 +150,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 // change makes the log entry of a proposal.
 func (d *documents) change(ctx context.Context, p api.Proposal) (command.Entry, error) {
 	e := d.gateway.userEntry(ctx, command.KindCIB, p.Origin)
-	e.Change = &command.Change{Ops: p.Ops()}
+	e.Change = &command.Change{Ops: proposal.Ops(p)}
 	for i, op := range e.Change.Ops {
 		if op.Kind == cib.OpReplace && op.XPath == "" {
 			e.Change.Ops[i].Data = command.WithQuorum(d.cib(), op.Data)
@@ -165,7 +166,7 @@ func (d *documents) change(ctx context.Context, p api.Proposal) (command.Entry, 
 	return e, nil
 }
 
-func replyOf(p proposal) api.ProposeReply {
+func replyOf(p proposeResult) api.ProposeReply {
 	return api.ProposeReply{Code: int(p.Reply.Code), Message: p.Reply.Msg, Version: p.Reply.Version.String(), Index: p.Index}
 }
 

@@ -144,7 +144,7 @@ func (h *history) learnEvents(ctx context.Context) {
 	}
 }
 
-// learnFrom asks one node. An older release that has no events counts as having answered.
+// learnFrom asks one node. A refusal counts as an answer.
 func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
@@ -159,7 +159,7 @@ func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (
 	return true
 }
 
-// Events implements api.Backend. Every node has all events.
+// Events implements apiserver.Backend. Every node has all events.
 func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	h.gateway.caughtUp(ctx)
 	h.events.CatchUp()

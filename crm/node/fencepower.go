@@ -24,7 +24,7 @@ func (n *Node) Answers(ctx context.Context, node string) bool {
 func (f *fences) answers(ctx context.Context, node string, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // every release answers it
+	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil
 }
 
 // refute is called when a device reports a node as off. If the node still answers, it records the false report and returns true.

@@ -92,7 +92,7 @@ func (l *problemMonitor) findProblemsCached(c *cib.CIB) evaluation {
 	return l.findProblems(c, 0)
 }
 
-// Failover implements api.Forecaster.
+// Failover implements apiserver.Forecaster.
 func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
 	j := l.findProblemsCached(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)))
 	if plain {

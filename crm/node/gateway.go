@@ -47,8 +47,8 @@ func (g *gateway) close() {
 	}
 }
 
-// proposal is the answer to POST /rpc/propose.
-type proposal struct {
+// proposeResult is the answer to POST /rpc/propose.
+type proposeResult struct {
 	Reply command.Reply `json:"reply"`
 	// Index is a log index at which the entry is applied.
 	Index uint64 `json:"index"`
@@ -61,29 +61,29 @@ type proposal struct {
 // propose commits one entry, on this node or through the leader. It makes one attempt; see [gateway.proposeUntilDone] for
 // more. If the error wraps [store.ErrMaybe], the entry may be committed; after any other error it is not.
 // It does not wait until this node has applied the entry. Whoever reads afterwards must call [gateway.caughtUp].
-func (g *gateway) propose(ctx context.Context, e command.Entry) (proposal, error) {
+func (g *gateway) propose(ctx context.Context, e command.Entry) (proposeResult, error) {
 	reply, e, err := g.commit(ctx, e, g.store.Propose)
 	if err == nil {
-		return proposal{Reply: reply, Index: g.store.Snapshot().Index}, nil
+		return proposeResult{Reply: reply, Index: g.store.Snapshot().Index}, nil
 	}
 	away, ok := errors.AsType[*store.NotLeaderError](err)
 	if !ok {
-		return proposal{}, err
+		return proposeResult{}, err
 	}
 	if away.Leader == "" || away.Leader == g.name {
-		return proposal{}, errNoDC
+		return proposeResult{}, errNoDC
 	}
-	var p proposal
+	var p proposeResult
 	if err := g.callLeader(ctx, away.Leader, "/rpc/propose", e, &p); err != nil {
-		return proposal{}, fmt.Errorf("%w: %w", store.ErrMaybe, err)
+		return proposeResult{}, fmt.Errorf("%w: %w", store.ErrMaybe, err)
 	}
 	switch {
 	case p.Maybe != "":
-		return proposal{}, fmt.Errorf("%w: %s", store.ErrMaybe, p.Maybe)
+		return proposeResult{}, fmt.Errorf("%w: %s", store.ErrMaybe, p.Maybe)
 	case p.NotLeader != "":
-		return proposal{}, errNoDC
+		return proposeResult{}, errNoDC
 	case p.Error != "":
-		return proposal{}, errors.New(p.Error)
+		return proposeResult{}, errors.New(p.Error)
 	}
 	g.noteIndex(p.Index)
 	return p, nil
@@ -185,24 +185,24 @@ func (g *gateway) whileLeading(ctx context.Context, leader string) (context.Cont
 }
 
 // proposeHere commits an entry for another node that takes this one for the leader.
-func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposal {
+func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposeResult {
 	reply, _, err := g.commit(ctx, e, g.store.ProposeShared)
 	if err == nil {
-		return proposal{Reply: reply, Index: g.store.Snapshot().Index}
+		return proposeResult{Reply: reply, Index: g.store.Snapshot().Index}
 	}
 	if _, ok := errors.AsType[*store.NotLeaderError](err); ok {
-		return proposal{NotLeader: err.Error()}
+		return proposeResult{NotLeader: err.Error()}
 	}
 	if errors.Is(err, store.ErrMaybe) {
-		return proposal{Maybe: err.Error()}
+		return proposeResult{Maybe: err.Error()}
 	}
-	return proposal{Error: err.Error()}
+	return proposeResult{Error: err.Error()}
 }
 
 // proposeUntilDone proposes an entry again and again until it is committed, the CIB refuses it, or ctx is done. Use it only
 // for entries that do no harm if they are committed twice.
-func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposal, error) {
-	var p proposal
+func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposeResult, error) {
+	var p proposeResult
 	var err error
 	done := wake.Until(ctx, dcRetry, func() (answered bool) {
 		p, err = g.propose(ctx, e)
@@ -306,10 +306,10 @@ func (g *gateway) readIndexWithin(ctx context.Context, wait time.Duration) (inde
 
 // write commits a user's entry. It waits until there is a DC. After an attempt that may have been committed it tries again
 // only for an attribute of this node: that does no harm twice, and an agent would not repeat it before its next monitor.
-func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) {
+func (g *gateway) write(ctx context.Context, e command.Entry) (proposeResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
-	var p proposal
+	var p proposeResult
 	var err error
 	var uncertain error // of an attempt that may have been committed
 	own := e.Attrs != nil && e.Attrs.Node == g.name

@@ -28,7 +28,7 @@ const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
 	firstReminder = 10 * time.Second
 	nextReminder  = time.Minute
-	// voteWait is how long the DC may take to pass this node's vote on. One of an older release never does.
+	// voteWait is how long the DC may take to pass this node's vote on.
 	voteWait = 10 * voterInterval
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.

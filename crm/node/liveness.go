@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
+	"systole/crm/service/rpc"
 )
 
 // This file finds the lost nodes whose daemons are still running. Nobody may confirm that they are off, or be advised to.
@@ -45,7 +45,7 @@ func (l *liveness) try(ctx context.Context, node string) bool {
 
 // poll probes the given nodes once, and replaces the result of the last poll.
 func (l *liveness) poll(ctx context.Context, nodes []string) {
-	alive := api.FromAll(nodes, func(node string) bool { return l.try(ctx, node) })
+	alive := rpc.FromAll(nodes, func(node string) bool { return l.try(ctx, node) })
 	var found []string
 	for i, node := range nodes {
 		if alive[i] {

@@ -43,8 +43,10 @@ import (
 	"systole/crm/node/leaseholder"
 	"systole/crm/problem"
 	"systole/crm/service/alerts"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/service/rpc"
 	"systole/resources"
 	"systole/resources/executor"
@@ -120,13 +122,13 @@ type Config struct {
 	// Events keeps the history of events across a restart of the daemon. With nil, the other nodes are asked for it.
 	Events events.Storage
 	// Directors asks all nodes for their IPVS directors; may be nil.
-	Directors func(context.Context) ([]api.NodeDirectors, error)
+	Directors func(context.Context) ([]directorstate.Node, error)
 	// Inputs keeps the scheduler's inputs for "crm simulate"; may be nil.
 	Inputs Inputs
 
 	// Local is the local socket of the API; nil for none.
 	Local   net.Listener
-	Access  api.Access
+	Access  apiserver.Access
 	Metrics http.Handler
 	// Realtime says in a sentence how the kernel schedules this process, for "crm cluster timing".
 	Realtime string
@@ -220,7 +222,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
 		n.enforcer.Run, n.runPair, n.reportPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
-		n.api.overview.reportSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepEditions,
+		n.api.overview.reportSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepPreviousMarks,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writePending, n.api.fences.writeDeferredEvents,
 		n.api.fences.shareHistory, n.api.fences.power.Run, n.api.problemMonitor.run,
 		n.manualStarts.run,
@@ -320,7 +322,7 @@ func (n *Node) Announced() []problem.Problem { return n.api.history.events.OpenP
 func (n *Node) BeatAges() map[string]time.Duration { return n.heartbeater.heard.ages() }
 
 // Backend returns what answers the API, for callers in the same process. Their context must say who asks ([api.WithPeer]).
-func (n *Node) Backend() api.Backend { return n.api }
+func (n *Node) Backend() apiserver.Backend { return n.api }
 
 // Host returns what crm/service/cluster needs of this node to add, remove and show nodes.
 func (n *Node) Host() cluster.Host { return n.host }

@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
+	"systole/crm/service/rpc"
 	"systole/resources"
 )
 
@@ -81,10 +81,9 @@ func TestOrderInTheNameOfTheDC(t *testing.T) {
 		}
 		forged := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Key: "1:1:0:forged",
 			Op: resources.Op{Instance: "x", Resource: "x", Node: others[1].name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
-		for path, body := range map[string]any{pathOrder: forged, pathOrders: []orderMessage{forged}} {
-			if err := others[0].gateway.rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "node "+others[0].name+" sent an action") {
-				t.Errorf("%s: %v, want it refused", path, err)
-			}
+		err := others[0].gateway.rpc.call(t.Context(), others[1].name, pathOrders, []orderMessage{forged}, nil)
+		if err == nil || !strings.Contains(err.Error(), "node "+others[0].name+" sent an action") {
+			t.Errorf("%v, want it refused", err)
 		}
 		time.Sleep(time.Second)
 		if on := c.world.where("x"); len(on) > 0 {
@@ -140,85 +139,68 @@ func TestOrdersShareAConnection(t *testing.T) {
 }
 
 // What waits for a node goes in few messages, also while another node does not answer. One that is refused for the moment is sent
-// again, one that is refused for good is reported, and a node with an older release gets them one by one.
+// again, and one that is refused for good is reported.
 func TestOrdersGoTogether(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		var mu sync.Mutex
-		tries, messages := map[int]int{}, 0
-		verdict := func(m orderMessage) *refusal {
-			tries[m.Action]++
-			switch {
-			case m.Action == 1 && tries[1] < 3:
-				return &refusal{Reason: "busy", Later: true}
-			case m.Action == 2:
-				return &refusal{Reason: "never"}
-			}
-			return nil
+	var mu sync.Mutex
+	tries, messages := map[int]int{}, 0
+	verdict := func(m orderMessage) *refusal {
+		tries[m.Action]++
+		switch {
+		case m.Action == 1 && tries[1] < 3:
+			return &refusal{Reason: "busy", Later: true}
+		case m.Action == 2:
+			return &refusal{Reason: "never"}
 		}
-		mux := http.NewServeMux()
-		if !old {
-			mux.HandleFunc(pathOrders, func(w http.ResponseWriter, r *http.Request) {
-				together, err := api.Decode[[]orderMessage](r.Body)
-				mu.Lock()
-				defer mu.Unlock()
-				messages++
-				a := ordersAnswer{Refused: []*refusal{}}
-				for _, m := range together {
-					a.Refused = append(a.Refused, verdict(m))
-				}
-				if err != nil {
-					t.Error(err)
-				}
-				respond(w, http.StatusOK, a)
-			})
-		}
-		mux.HandleFunc(pathOrder, func(w http.ResponseWriter, r *http.Request) {
-			m, err := api.Decode[orderMessage](r.Body)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				t.Error(err)
-			}
-			if r := verdict(m); r != nil {
-				respond(w, http.StatusPreconditionFailed, r)
-			} else {
-				respond(w, http.StatusOK, controller.Load{})
-			}
-		})
-		srv := httptest.NewServer(mux)
-		ended := make(chan struct{})
-		silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
-		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
-
-		posted := wake.NewQueue[controller.Event]()
-		d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, sending: make(chan struct{}, maxOrderRequests)}
-		d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
-		term, end := context.WithCancel(t.Context())
-		d.begin(term)
-		for i := range 200 {
-			d.routeTo(other).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
-		}
-		for i := range 200 {
-			d.routeTo(one).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
-		}
-		<-posted.More()
-		events := posted.Take()
-		if r, ok := events[0].(controller.OrderRefused); !ok || r.Action != 2 || r.Reason != "never" {
-			t.Errorf("old %v: event %+v, want the refusal of action 2", old, events[0])
-		}
-		done := func() bool { mu.Lock(); defer mu.Unlock(); return len(tries) == 200 && tries[1] == 3 }
-		for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("old %v: %d of 200 orders have arrived, the first after %d attempts", old, len(tries), tries[1])
-			}
-		}
-		if messages > 10 {
-			t.Errorf("200 orders took %d messages", messages)
-		}
-		close(ended)
-		end()
-		d.wait.Wait()
-		srv.Close()
-		silent.Close()
+		return nil
 	}
+	mux := http.NewServeMux()
+	mux.HandleFunc(pathOrders, func(w http.ResponseWriter, r *http.Request) {
+		together, err := rpc.Decode[[]orderMessage](r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		messages++
+		a := ordersAnswer{Refused: []*refusal{}}
+		for _, m := range together {
+			a.Refused = append(a.Refused, verdict(m))
+		}
+		if err != nil {
+			t.Error(err)
+		}
+		respond(w, http.StatusOK, a)
+	})
+	srv := httptest.NewServer(mux)
+	ended := make(chan struct{})
+	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
+	one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
+
+	posted := wake.NewQueue[controller.Event]()
+	d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, sending: make(chan struct{}, maxOrderRequests)}
+	d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
+	term, end := context.WithCancel(t.Context())
+	d.begin(term)
+	for i := range 200 {
+		d.routeTo(other).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
+	}
+	for i := range 200 {
+		d.routeTo(one).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
+	}
+	<-posted.More()
+	events := posted.Take()
+	if r, ok := events[0].(controller.OrderRefused); !ok || r.Action != 2 || r.Reason != "never" {
+		t.Errorf("event %+v, want the refusal of action 2", events[0])
+	}
+	done := func() bool { mu.Lock(); defer mu.Unlock(); return len(tries) == 200 && tries[1] == 3 }
+	for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d of 200 orders have arrived, the first after %d attempts", len(tries), tries[1])
+		}
+	}
+	if messages > 10 {
+		t.Errorf("200 orders took %d messages", messages)
+	}
+	close(ended)
+	end()
+	d.wait.Wait()
+	srv.Close()
+	silent.Close()
 }

@@ -19,6 +19,7 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/transition"
 )
 
@@ -46,7 +47,7 @@ type overview struct {
 	snapshot *atomic.Pointer[controller.Snapshot] // the driver's
 }
 
-// Status implements api.Backend. The links are those of this node, even if the rest is the DC's.
+// Status implements apiserver.Backend. The links are those of this node, even if the rest is the DC's.
 func (o *overview) Status(ctx context.Context) (api.Status, error) {
 	out := withFaults(o.status(ctx))
 	for i := range out.Nodes {
@@ -147,7 +148,7 @@ func (o *overview) warnings(ctx context.Context) []string {
 	return append(out, lossWarnings(o.cib(), time.Now(), o.liveness.answering())...)
 }
 
-// Settle implements api.Backend. It waits until the DC has nothing left to do, and outlasts a change of the DC.
+// Settle implements apiserver.Backend. It waits until the DC has nothing left to do, and outlasts a change of the DC.
 func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {
 	if timeout <= 0 {
 		timeout = time.Hour
@@ -226,10 +227,10 @@ func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event,
 	}
 }
 
-// Directors implements api.Backend.
-func (o *overview) Directors(ctx context.Context) ([]api.NodeDirectors, error) {
+// Directors implements apiserver.Backend.
+func (o *overview) Directors(ctx context.Context) ([]directorstate.Node, error) {
 	if o.cfg.Directors == nil {
-		return []api.NodeDirectors{}, nil
+		return []directorstate.Node{}, nil
 	}
 	return o.cfg.Directors(ctx)
 }

@@ -58,7 +58,7 @@ type problemMonitor struct {
 	quorate bool // this run of the daemon has had quorum
 }
 
-// Problems implements api.Backend.
+// Problems implements apiserver.Backend.
 func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
 	l.noteServing(ctx)
 	found := l.findProblems(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0).found

@@ -22,7 +22,7 @@ const pathReload = "/rpc/reload"
 // reloadQueueTime is how long another node may take, beyond the reload's own timeout, for the operations that are ahead of it.
 const reloadQueueTime = 2 * time.Minute
 
-// Resource implements api.Backend.
+// Resource implements apiserver.Backend.
 func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
 	if r.Verb != api.ResourceReload {
 		return b.documents.Resource(ctx, r)

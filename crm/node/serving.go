@@ -56,7 +56,7 @@ func (l *problemMonitor) noteServing(ctx context.Context) {
 	l.serving = serving
 }
 
-// askServing returns what each node serves. It leaves out those that do not answer, or run release 1.3.0.
+// askServing returns what each node serves. It leaves out those that do not answer.
 func (l *problemMonitor) askServing(ctx context.Context, nodes []string) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()

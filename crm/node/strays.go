@@ -26,8 +26,8 @@ type strays struct {
 }
 
 // run makes sure that the CIB knows which resources run here. Deleting a resource's history normally leads to a
-// probe. But nobody probes a resource that was deleted from the configuration, or while probes are switched off. And
-// with a DC of an older release, "cibadmin --erase" also deletes the status. So this node probes what is missing. It
+// probe. But nobody probes a resource that was deleted from the configuration, or while probes are switched off.
+// So this node probes what is missing. It
 // first waits a moment, because results and probes may still be on their way.
 func (s strays) run(ctx context.Context) {
 	var missing []string // found in the previous round; only what is found twice in a row is probed

@@ -20,6 +20,7 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/tools"
+	"systole/crm/service/apiserver"
 )
 
 // terminal runs the real programs against nodes in virtual time. A socket would stop that time, so the programs and
@@ -97,7 +98,7 @@ func (term *terminal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // run runs a command line as root on a node, and returns its exit status and its output.
 func (term *terminal) run(n *testNode, line string) (status int, output string) {
-	routes := api.Handler{Backend: n.Node.backend(), Log: slog.New(slog.DiscardHandler), Cluster: http.NotFoundHandler()}.Routes()
+	routes := apiserver.Handler{Backend: n.Node.backend(), Log: slog.New(slog.DiscardHandler), Cluster: http.NotFoundHandler()}.Routes()
 	term.lines <- line
 	for {
 		select {

@@ -114,7 +114,7 @@ func (o *overview) measured() lease.Measured {
 	return m
 }
 
-// Timing implements api.Backend.
+// Timing implements apiserver.Backend.
 func (o *overview) Timing(context.Context) (api.Timing, error) {
 	t, m := o.timing, o.measured()
 	value := func(name string, d time.Duration) api.TimingValue {

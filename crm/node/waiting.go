@@ -27,7 +27,7 @@ func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Mo
 	if err != nil {
 		return api.ProposeReply{}, refusedApart(err, r)
 	}
-	out := replyOf(proposal{Reply: reply})
+	out := replyOf(proposeResult{Reply: reply})
 	if reply.Code == exit.OK {
 		out.Notice = fmt.Sprintf("the change is in effect on %s only; it will apply to the whole cluster when %s is back or is known to be off", d.name, r.Report.Peer)
 	}

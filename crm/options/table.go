@@ -87,7 +87,7 @@ var (
 			"With \"timeout\", it fails over once the lost node has had the time to stop it. With \"confirm\", it waits for stonith_admin --confirm, as it does in a pair."),
 		long(choice("voting-nodes", "all", "Which nodes have a vote", "all", "data"),
 			"With \"data\", a node with needs-fencing=false has none, so its loss never stops the cluster, and two remaining nodes work as a two-node cluster. "+
-				"The option takes effect when all nodes run release 1.3 or later. It has none if the cluster fences by watchdog and would keep fewer than three votes."),
+				"The option has no effect if the cluster fences by watchdog and would keep fewer than three votes."),
 		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) to ping when the other node in a two-node cluster stops responding"),
 			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,

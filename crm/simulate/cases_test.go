@@ -15,6 +15,7 @@ import (
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/transition"
+	"systole/crm/transition/graphtest"
 	"systole/crm/view/display"
 	"systole/integration/scheduler/cases"
 )
@@ -28,7 +29,7 @@ func TestCasesExecute(t *testing.T) {
 	}
 	for _, file := range graphs {
 		name := strings.TrimSuffix(filepath.Base(file), ".exp")
-		g, err := transition.ParseXML(readFile(t, file))
+		g, err := graphtest.ParseXML(readFile(t, file))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +62,7 @@ func TestCasesRevisedStatus(t *testing.T) {
 	times := casesTimes(t, dir)
 	for _, file := range graphs {
 		name := strings.TrimSuffix(filepath.Base(file), ".exp")
-		g, err := transition.ParseXML(readFile(t, file))
+		g, err := graphtest.ParseXML(readFile(t, file))
 		if err != nil {
 			t.Fatal(err)
 		}

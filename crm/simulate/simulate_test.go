@@ -14,6 +14,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/simulate"
 	"systole/crm/transition"
+	"systole/crm/transition/graphtest"
 	"systole/crm/view/display"
 )
 
@@ -97,7 +98,7 @@ func inject(t *testing.T, root **cib.Element, input string) string {
 
 func execute(t *testing.T, root **cib.Element, d *datadriven.TestData) string {
 	t.Helper()
-	g, err := transition.FromElement(parse(t, d.CmdArgs[0].Key))
+	g, err := graphtest.FromElement(parse(t, d.CmdArgs[0].Key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +133,7 @@ func TestParseOpSpec(t *testing.T) {
 		"my_db:0_migrate_to_0@bart.x.org=1": {Resource: "my_db:0", Task: "migrate_to", Node: "bart.x.org", RC: 1},
 	} {
 		got, err := simulate.ParseOpSpec(text)
-		if err != nil || got != want || got.String() != text {
+		if err != nil || got != want {
 			t.Errorf("ParseOpSpec(%q) = %+v, %v", text, got, err)
 		}
 	}
@@ -160,7 +161,8 @@ func FuzzOpSpec(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := simulate.ParseOpSpec(spec.String()); err != nil || again != spec {
+		text := fmt.Sprintf("%s@%s=%d", transition.OpKey(spec.Resource, spec.Task, spec.Interval), spec.Node, spec.RC)
+		if again, err := simulate.ParseOpSpec(text); err != nil || again != spec {
 			t.Fatalf("%q reads as %+v, which does not read back: %v", s, spec, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package transition
+package transition_test
 
 import (
 	"os"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	. "systole/crm/transition"
+	"systole/crm/transition/graphtest"
 	"systole/integration/scheduler/cases"
 )
 
@@ -45,7 +47,7 @@ func TestCasesRoundTripXML(t *testing.T) {
 	dir := cases.Dir(t)
 	for _, name := range caseNames(t, dir) {
 		src := read(t, dir, "exp", name)
-		g, err := ParseXML([]byte(src))
+		g, err := graphtest.ParseXML([]byte(src))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue

@@ -16,21 +16,12 @@ func TestKeyRoundTrip(t *testing.T) {
 			t.Errorf("ParseKey(%q) = %v, %v", s, k, err)
 		}
 	}
-	m, err := ParseMagic("-1:193;12:3:7:u")
-	if err != nil || m.Status != -1 || m.RC != 193 || m.Key.Action != 12 || m.String() != "-1:193;12:3:7:u" {
-		t.Errorf("ParseMagic: %+v, %v", m, err)
-	}
 }
 
 func TestKeyRefusals(t *testing.T) {
 	for _, s := range []string{"", "1:2:3", "1:2:3:u:v", "a:2:3:u", "1:b:3:u", "1:2:c:u"} {
 		if k, err := ParseKey(s); err == nil {
 			t.Errorf("ParseKey(%q) = %v, want an error", s, k)
-		}
-	}
-	for _, s := range []string{"", "0:0", "0;1:2:3:u", "x:0;1:2:3:u", "0:x;1:2:3:u", "0:0;1:2"} {
-		if m, err := ParseMagic(s); err == nil {
-			t.Errorf("ParseMagic(%q) = %v, want an error", s, m)
 		}
 	}
 }
@@ -68,12 +59,6 @@ func FuzzKey(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if m, err := ParseMagic(s); err == nil {
-			again, err := ParseMagic(m.String())
-			if err != nil || again != m {
-				t.Fatalf("%q reads as %+v, which does not read back: %v", s, m, err)
-			}
-		}
 		if k, err := ParseKey(s); err == nil {
 			if again, err := ParseKey(k.String()); err != nil || again != k {
 				t.Fatalf("%q reads as %+v, which does not read back: %v", s, k, err)

@@ -19,17 +19,16 @@ type State uint8
 // The states of a run. All but Active are final: nothing is in flight and nothing
 // more will be started.
 const (
-	Active     State = iota // actions are in flight or may be started
-	Complete                // every action was confirmed
-	Aborted                 // ended early because somebody asked, after what was in flight had ended
-	Failed                  // ended early because an action failed
-	Terminated              // ended at once, whatever was in flight
-	Stalled                 // nothing can go on although nothing failed: inputs are missing or wait for each other
+	Active   State = iota // actions are in flight or may be started
+	Complete              // every action was confirmed
+	Aborted               // ended early because somebody asked, after what was in flight had ended
+	Failed                // ended early because an action failed
+	Stalled               // nothing can go on although nothing failed: inputs are missing or wait for each other
 )
 
 // String returns the word used in logs.
 func (s State) String() string {
-	return [...]string{"active", "complete", "aborted", "failed", "terminated", "stalled"}[s]
+	return [...]string{"active", "complete", "aborted", "failed", "stalled"}[s]
 }
 
 // Pending is an action in flight.
@@ -79,7 +78,6 @@ type Run struct {
 	counts       Counts
 	abort        *Abort
 	failed       bool
-	terminated   bool
 }
 
 type progress uint8
@@ -232,7 +230,7 @@ func (r *Run) endPass() {
 // mayStart applies aborts and the limits on parallel actions, which do not count pseudo-actions. No promotion starts after
 // an abort: the next plan decides which instance to promote.
 func (r *Run) mayStart(s *Synapse) bool {
-	if r.terminated || r.abort != nil && (s.Priority < r.abort.Priority || s.Action.Task == string(resources.ActionPromote)) {
+	if r.abort != nil && (s.Priority < r.abort.Priority || s.Action.Task == string(resources.ActionPromote)) {
 		return false
 	}
 	if s.Action.Kind == KindPseudo {
@@ -347,21 +345,8 @@ func (r *Run) Aborting() (Abort, bool) {
 	return *r.abort, true
 }
 
-// Terminate ends the run at once: nothing is started or awaited any more (the DC lost
-// its lease). It does nothing to a run that has ended.
-func (r *Run) Terminate(cause string) {
-	if r.State() != Active {
-		return
-	}
-	r.Abort(Abort{Priority: Infinity, Cause: cause})
-	r.terminated = true
-	r.pending = nil
-}
-
 func (r *Run) State() State {
 	switch {
-	case r.terminated:
-		return Terminated
 	case r.counts.InFlight > 0 || r.canStart():
 		return Active
 	case r.counts.Waiting == 0 && !r.failed:

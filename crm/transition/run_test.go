@@ -184,17 +184,6 @@ func TestNothingIsPromotedAfterAnAbort(t *testing.T) {
 	wantIDs(t, "the notification alone", pass(r, start, all), 2)
 }
 
-func TestTerminateAwaitsNothing(t *testing.T) {
-	r := NewRun(graphOf(t, "1 rsc start", "2 rsc start < 1"))
-	pass(r, start, none)
-	r.Terminate("lost the DC lease")
-	wantState(t, r, Terminated)
-	if got := r.InFlight(); len(got) != 0 {
-		t.Errorf("in flight after Terminate: %v", got)
-	}
-	wantIDs(t, "after Terminate", pass(r, start, none))
-}
-
 func TestStalled(t *testing.T) {
 	for name, g := range map[string]*Graph{
 		"cycle":         graphOf(t, "1 rsc start < 2", "2 rsc start < 1"),

@@ -1,4 +1,4 @@
-package transition
+package transition_test
 
 import (
 	"bytes"
@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	. "systole/crm/transition"
+	"systole/crm/transition/graphtest"
 )
 
 const smallGraph = `<transition_graph cluster-delay="60s" fencing-timeout="60s" failed-stop-offset="INFINITY" failed-start-offset="1" batch-limit="3" transition_id="4" migration-limit="2" recheck-by="1568993401">
@@ -39,7 +42,7 @@ const smallGraph = `<transition_graph cluster-delay="60s" fencing-timeout="60s" 
 `
 
 func TestXMLRoundTrip(t *testing.T) {
-	g, err := ParseXML([]byte(smallGraph))
+	g, err := graphtest.ParseXML([]byte(smallGraph))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +68,7 @@ func TestXMLErrorsNameThePlace(t *testing.T) {
 		"<transition_graph><synapse id='0'><action_set><rsc_op id='x'/></action_set></synapse></transition_graph>":                   `id="x" of rsc_op is not a number`,
 		"<transition_graph><synapse id='0' priority=''><action_set><pseudo_event id='1'/></action_set></synapse></transition_graph>": `priority="" of synapse is not a number`,
 	} {
-		_, err := ParseXML([]byte(src))
+		_, err := graphtest.ParseXML([]byte(src))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want one with %q", src, err, want)
 		}
@@ -77,7 +80,7 @@ func FuzzGraphXML(f *testing.F) {
 	f.Add([]byte("<transition_graph/>"))
 	f.Add([]byte(`<transition_graph><synapse id="0"><action_set><pseudo_event id="1" operation="x"/></action_set><inputs><trigger><rsc_op id="9"/></trigger></inputs></synapse></transition_graph>`))
 	f.Fuzz(func(t *testing.T, src []byte) {
-		g, err := ParseXML(src)
+		g, err := graphtest.ParseXML(src)
 		if err != nil {
 			return
 		}
@@ -85,7 +88,7 @@ func FuzzGraphXML(f *testing.F) {
 		if err := WriteXML(&b, g); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ParseXML(b.Bytes()); err != nil {
+		if _, err := graphtest.ParseXML(b.Bytes()); err != nil {
 			t.Fatalf("written graph does not read back: %v\n%s", err, b.Bytes())
 		}
 		NewRun(g)

@@ -81,14 +81,13 @@ func TestLinks(t *testing.T) {
 // installed says whether make install puts a file at the same path below /usr/share/doc/systole.
 var installed = regexp.MustCompile(`^(README\.md|CHANGELOG\.md|LICENSE|docs|conf/examples)(/|$)`).MatchString
 
-// The manual's index must lead to every page, except for the pointers that stay because released messages name them.
+// The manual's index must lead to every page.
 func TestIndex(t *testing.T) {
 	t.Chdir(top)
 	index := read(t, "docs/README.md")
 	for _, page := range written(t) {
 		name, inManual := strings.CutPrefix(page, "docs/")
-		pointer := name == "templates.md" || strings.HasPrefix(name, "operating/")
-		if inManual && !pointer && name != "README.md" && !strings.Contains(index, "]("+name+")") {
+		if inManual && name != "README.md" && !strings.Contains(index, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
 		}
 	}

@@ -108,7 +108,7 @@ func retime(a *admin, ctx context.Context) (string, error) {
 	m := a.c.machines[some(a, a.c.names())]
 	d := some(a, []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second})
 	t, err := lease.Derive(d)
-	if err != nil || a.c.mixed() || a.c.unfenced || a.c.isFarm() && a.c.fencing {
+	if err != nil || a.c.unfenced || a.c.isFarm() && a.c.fencing {
 		return "", err
 	}
 	m.setTiming(t)

@@ -57,7 +57,7 @@ func runChain(o Options) Report {
 		o.Nodes, o.mode = 3, &mode{fencing: o.Seed%8 == 0}
 	}
 	o.Links, o.swapped, o.deadlines = 1, o.Seed%2 == 0, &deadlines{rideOut: defaultRideOut, unfenced: true}
-	o.story = func(*cluster, context.Context) {}                               // no auxiliaries, and no previous release
+	o.story = func(*cluster, context.Context) {}                               // no auxiliaries
 	o.timing = func(t *lease.Timing) { *t, _ = lease.Derive(2 * time.Second) } // fewer beats save processor time
 	ch := &chain{cluster: newCluster(o), recipients: map[string]*atrest.Recipient{}}
 	for _, name := range recipientNames {

@@ -212,8 +212,6 @@ func newCluster(o Options) *cluster {
 	}
 	if c.links > 1 {
 		c.world.note("seeds with two links")
-	} else if o.story == nil && !c.paired() { // the previous release has one link, and no pairs
-		c.released()
 	}
 	return c
 }

@@ -20,8 +20,6 @@
 // A database may fail to demote or stop in a planned move, while the administrator cleans up or refreshes (stubborn.go).
 // He also sets needs-fencing and unfenced-takeover.
 //
-// With some seeds half of the machines begin with the previous release (released.go).
-//
 // In the first phase, faults happen. These rules must hold at every step (check.go, world.go):
 //
 //   - a resource is active on at most one machine, and so is each address or disk it uses,

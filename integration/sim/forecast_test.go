@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/lease"
+	"systole/crm/service/apiserver"
 )
 
 // TestForecast draws a configuration, asks a daemon for its forecast, cuts a node's power, and compares.
@@ -192,7 +192,7 @@ func (x *trial) run(ctx context.Context) {
 		x.fail("a node has reset itself")
 		return
 	}
-	f, err := asked.Backend().(api.Forecaster).Failover(ctx, false)
+	f, err := asked.Backend().(apiserver.Forecaster).Failover(ctx, false)
 	x.must(err)
 	if len(f.Services) == 0 {
 		x.note("configurations in which nothing runs")

@@ -114,7 +114,7 @@ var onsets = []onset{atWork, atWork, atBoot, atAllBoot}
 func lastingDefects(defect fabric.Defect, withDC bool, when onset) story {
 	return func(c *cluster, ctx context.Context) {
 		victims := c.minority(withDC)
-		if when == atAllBoot || c.mixed() { // that ends the upgrade: a node of the previous release does not say that it hears nobody
+		if when == atAllBoot {
 			c.reboot(c.names()...)
 		}
 		for i, m := range victims {

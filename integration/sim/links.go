@@ -16,9 +16,6 @@ import (
 // connect returns the network as the machine's next daemon sees it.
 func (m *machine) connect(f *fabric.Node) transport.Fabric {
 	c := m.c
-	if m.outdated() {
-		return oldFabric{f}
-	}
 	if c.links == 1 {
 		return f
 	}

@@ -74,8 +74,6 @@ type machine struct {
 	held     bool         // the administrator keeps it switched off
 	stranger bool         // its disk is not one of those with which the cluster was formed
 	timing   lease.Timing // of its next daemon
-	old      bool         // its daemon is of the previous release: see released.go
-	begun    bool         // it has had a daemon
 	daemon   *daemon
 	deputy   func()    // ends the deputy of the last daemon; nil without one
 	ending   int       // how many daemons are about to end

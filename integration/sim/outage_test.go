@@ -61,7 +61,7 @@ func (p outageCase) outage(t *testing.T, seed uint64) (time.Duration, string) {
 	defer c.close()
 	c.fencing, c.services = p.fencing, []service{{id: "ip", kind: address, of: "10.0.0.1"}}
 	for _, m := range c.machines {
-		m.rate, m.old = 1, false
+		m.rate = 1
 	}
 	c.net.SetFaults(fabric.Faults{Delay: 100 * time.Microsecond, Jitter: 100 * time.Microsecond})
 	c.form(t.Context())

@@ -46,15 +46,15 @@ func (c *cluster) anyStory() story {
 		return c.anyFarmStory(withDC)
 	case c.isFarm():
 		return draw(c, c.storiesWithRoles(draw(c, roles), draw(c, roles), withDC))
-	case !c.mixed() && c.rng.IntN(3) == 0:
+	case c.rng.IntN(3) == 0:
 		return slowServices
-	case !c.mixed() && c.rng.IntN(3) == 0:
+	case c.rng.IntN(3) == 0:
 		return drawnHiccup
 	case c.paired() && (c.links == 1 || kind > 0):
 		return c.anyPairStory(withDC)
-	case len(c.names()) == 3 && kind == 2 && !c.mixed():
+	case len(c.names()) == 3 && kind == 2:
 		return changeMembers(withDC, c.rng.IntN(2) == 0)
-	case !c.paired() && kind == 3 && !c.mixed() && c.rng.IntN(2) == 0:
+	case !c.paired() && kind == 3 && c.rng.IntN(2) == 0:
 		return deadWitness(withDC, c.rng.IntN(3) == 0)
 	case c.links > 1 && kind == 0:
 		return brokenLink(draw(c, networkDefects), withDC, c.anyLink())

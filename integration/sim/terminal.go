@@ -12,6 +12,7 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/consensus/transport"
+	"systole/crm/service/apiserver"
 )
 
 // This file runs the real shell crm on a simulated machine, and cuts its commands off.
@@ -97,7 +98,7 @@ func (d *daemon) serveRoot(conn net.Conn) {
 	listener.conn <- conn
 	transport.Server{
 		Name: "local api", Listen: listener, Log: d.config.Log,
-		Handler: api.Handler{Backend: d.Backend(), Access: api.Access{CIB: d.CIB, Node: d.config.Name}, Log: d.config.Log}.Routes(),
+		Handler: apiserver.Handler{Backend: d.Backend(), Access: apiserver.Access{CIB: d.CIB, Node: d.config.Name}, Log: d.config.Log}.Routes(),
 		Peer:    func(ctx context.Context, _ net.Conn) context.Context { return root(ctx) },
 	}.Run(d.life)
 }

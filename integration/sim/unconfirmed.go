@@ -30,7 +30,7 @@ const (
 var mildFaults = []mildFault{shortSilence, longSilence, reload, daemonCrash, cutOffReload}
 
 // canWaitForAPerson leaves out a majority with fencing, whose scheduler starts no data anywhere until the fencing has succeeded.
-func (c *cluster) canWaitForAPerson() bool { return c.paired() || !c.fencing && !c.mixed() }
+func (c *cluster) canWaitForAPerson() bool { return c.paired() || !c.fencing }
 
 // unconfirmedCrash is the story of a dead machine that nobody confirms and no device can fence. Whatever still runs must outlast
 // mild faults of the others. In the end the machine boots, and the cluster must recover without a command.

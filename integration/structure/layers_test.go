@@ -65,6 +65,10 @@ func layerOf(pkg string) layer {
 	return unknown
 }
 
+func underAny(pkg string, folders []string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool { return under(pkg, folder) })
+}
+
 // below has the layers that each layer may import.
 var below = map[layer][]layer{
 	contract:   {},
@@ -99,11 +103,9 @@ var groups = []string{
 	"crm/cli/lvscmd", "crm/cli/clustercmd", "crm/cli/sitecmd", "crm/cli/templatecmd", "crm/cli/cmdtree",
 }
 
-// height returns the place of a package in groups, or -1 for the library.
+// height returns the place of a package in groups, or -1 if it is below all of them.
 func height(pkg string) int {
 	switch {
-	case pkg == "crm/api": // it serves the forecast
-		return slices.Index(groups, "crm/control")
 	case underAny(pkg, readinessIO):
 		return slices.Index(groups, "crm/service")
 	case under(pkg, "crm/readiness"):

@@ -14,7 +14,7 @@ var documentOwners = []string{
 	"crm/cib", "crm/command", "crm/effective", // the document, the records in it, and the meaning of its configuration
 	"crm/status", "crm/scheduler/actions/attributes.go", "crm/view/display/history.go", // also read histories that Pacemaker wrote
 	"crm/simulate", "crm/control/plancache/plancache.go", // write and compare status sections
-	"crm/view/analyze/parts.go", "crm/view/explain/edit.go", "crm/api/eventacl.go", // edit a copy to try something out
+	"crm/view/analyze/parts.go", "crm/view/explain/edit.go", "crm/service/apiserver/eventacl.go", // edit a copy to try something out
 	"integration", // checks the product independently
 }
 

@@ -20,6 +20,11 @@ var retiredWords = map[string]string{
 // retiredInNames are ordinary words in a sentence, but say nothing in a name.
 var retiredInNames = map[string]string{"look": "poll", "said": "output", "tell": "notify", "told": "notified"}
 
+// notYetRenamed are the names that still have a retired word. Remove each with its renaming, and add none.
+var notYetRenamed = strings.Fields(`AdoptReprieve Blot Doubtful Duty DutyCatchUp DutyConfirm DutyNone DutyResign IsKnock Keeper KindTold Knock
+	LinkPatience Look LookBeneath Looked NoTrouble Obstacle Patience ReplicaDuty Reprieve Rival Said Sight StallPatience Standing Station Stations
+	Tell TellProvider Told Trouble Wish Wishes`)
+
 // ordinaryName matches the names in which "look" is the trade's own word.
 var ordinaryName = regexp.MustCompile(`[lL]ook(Up|Path|sLike)`)
 
@@ -40,17 +45,13 @@ func replacement(retired map[string]string, word string) string {
 }
 
 func TestRetiredWordsStayAway(t *testing.T) {
-	var released []string
-	for name := range readExports(t, releasedNames).names() {
-		released = append(released, name[strings.LastIndex(name, ".")+1:])
-	}
 	all := parse(t)
 	for _, pkg := range all.packages() {
 		for _, s := range all[pkg] {
 			for _, name := range declaredNames(s.file) {
 				for _, word := range wordInName.FindAllString(name.Name, -1) {
 					better := replacement(retiredWords, word) + replacement(retiredInNames, word)
-					if better != "" && !ordinaryName.MatchString(name.Name) && !slices.Contains(released, name.Name) {
+					if better != "" && !ordinaryName.MatchString(name.Name) && !slices.Contains(notYetRenamed, name.Name) {
 						t.Errorf("%s: %s has the retired word %q: write %q, or another term of the trade", s.position(name), name.Name, word, better)
 					}
 				}

@@ -1,6 +1,8 @@
 package plaintext_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -12,8 +14,8 @@ import (
 func TestRead(t *testing.T) {
 	const want = "a ü\nb\n"
 	for name, doc := range map[string]string{
-		"plain": want, "byte-order mark": "\ufeffa ü\nb\n", "Windows": "a ü\r\nb\r\n", "old Mac": "a ü\rb\r", "DOS": "a ü\r\nb\r\n\x1a", "copied from a terminal": "\x1b[01;32ma\x1b[0m ü\x1b[K\nb\n", "transferred as text": "a ü\r\r\nb\r\r\n",
-		"joined files": "\ufeffa ü\n\ufeffb\n", "UTF-16": decodeUTF16("\ufeffa ü\r\nb\r\n", false), "UTF-16, big end first": decodeUTF16("\ufeffa ü\nb\n", true), "UTF-16 without a mark": decodeUTF16(want, false),
+		"plain": want, "byte-order mark": "\ufeffa ü\nb\n", "Windows": "a ü\r\nb\r\n", "old Mac": "a ü\rb\r", "transferred as text": "a ü\r\r\nb\r\r\n",
+		"UTF-16": decodeUTF16("\ufeffa ü\r\nb\r\n", false), "UTF-16, big end first": decodeUTF16("\ufeffa ü\nb\n", true),
 	} {
 		got := plaintext.Read([]byte(doc))
 		if string(got) != want {
@@ -47,24 +49,8 @@ func decodeUTF16(s string, big bool) string {
 	return string(b)
 }
 
-func TestReadDeclared(t *testing.T) {
-	const want = `<?xml version="1.0" encoding="UTF-8"?><a b="ü€"/>`
-	for _, doc := range []string{want, "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?><a b=\"\xfc\x80\"/>", decodeUTF16("\ufeff"+`<?xml version="1.0" encoding="UTF-16"?><a b="ü€"/>`, true)} {
-		if got := plaintext.Read([]byte(doc)); string(got) != want {
-			t.Errorf("%q: %q", doc, got)
-		}
-	}
-	if got, want := string(plaintext.Read([]byte("<a b='\xfc'><!-- B\xfcro --></a>"))), "<a b='\xfc'><!-- Büro --></a>"; got != want {
-		t.Errorf("a comment in an older encoding: %q, want %q", got, want)
-	}
-	const unknown = "<?xml version=\"1.0\" encoding=\"KOI8-R\"?><a b=\"\xfc\"/>"
-	if got := plaintext.Read([]byte(unknown)); string(got) != unknown {
-		t.Errorf("an encoding that is not known was changed: %q", got)
-	}
-}
-
 func TestComment(t *testing.T) {
-	if got := plaintext.Comment("\x1b[32m# B\xfcro\t\x93Nord\x94 ü\x00"); got != "[32m# Büro\t“Nord” ü" {
+	if got := plaintext.Comment("\x1b[32m# B\xfcro\t\x93Nord\x94 ü\x00"); got != "[32m# B\ufffdro\t\ufffdNord\ufffd ü" {
 		t.Errorf("%q", got)
 	}
 }
@@ -126,4 +112,19 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("Comment(%q) = %q", text, c)
 		}
 	})
+}
+
+func TestWrap(t *testing.T) {
+	got := plaintext.Wrap(strings.Fields("one two three 日本語 four overlongword end"), 11, "* ", "  ")
+	if want := []string{"* one two", "  three", "  日本語", "  four", "  overlongword", "  end"}; !slices.Equal(got, want) {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestAnd(t *testing.T) {
+	for names, want := range map[string]string{"": "", "a": "a", "a b": "a and b", "a b c": "a, b and c"} {
+		if got := plaintext.And(strings.Fields(names)); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
 }

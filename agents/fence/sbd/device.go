@@ -64,7 +64,7 @@ func (d Device) Check(ctx context.Context, t Target) (time.Duration, error) {
 // hangs would delay the message until the target fences this node. self is this node's name if it runs sbd, and otherwise "".
 func (d Device) watchedDisks(ctx context.Context, t Target, self string) ([]disk, error) {
 	if t.Boot == 0 {
-		return nil, fmt.Errorf("%s is not known to run sbd: it has never joined the cluster, or the DC runs an older release", t.Node)
+		return nil, fmt.Errorf("%s is not known to run sbd: it has never joined the cluster", t.Node)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

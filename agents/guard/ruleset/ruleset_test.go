@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestCheckSaved(t *testing.T) {
-	for text, warns := range map[string]bool{
+func TestOurRulesAreFound(t *testing.T) {
+	for text, hasOurs := range map[string]bool{
 		"table inet filter {\n}\n# table netdev systole-guard-eth0 {\n": false,
 		"include \"nftables.conf\"\n":                                   false,
 		"flush ruleset\ntable netdev systole-guard-eth0 {\n}\n":         true,
@@ -23,8 +23,8 @@ func TestCheckSaved(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := CheckSaved(etc); (err != nil) != warns {
-			t.Errorf("%q: %v", text, err)
+		if copies, err := CleanSaved(etc); err != nil || (copies != nil) != hasOurs {
+			t.Errorf("%q: %q, %v", text, copies, err)
 		}
 	}
 }
@@ -86,7 +86,9 @@ func TestCleanSaved(t *testing.T) {
 			t.Errorf("kept %q, want %d copies: %v", copies, want, err)
 		}
 	}
-	must(t, CheckSaved(etc))
+	if again, err := CleanSaved(etc); again != nil || err != nil {
+		t.Errorf("a second cleaning: %q, %v", again, err)
+	}
 	wantText(t, "firewall", includes)
 	wantText(t, "firewall.with-systole", guardTable+includes)
 	wantText(t, "rules/saved", userTable)

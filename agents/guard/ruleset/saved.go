@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/google/renameio/v2"
@@ -21,16 +22,6 @@ import (
 
 // bootFiles are the files in /etc from which distributions load the firewall.
 var bootFiles = []string{"nftables.conf", "sysconfig/nftables.conf", "iptables/rules.v4", "iptables/rules.v6", "sysconfig/iptables", "sysconfig/ip6tables"}
-
-// CheckSaved returns a warning if the firewall that is loaded at boot contains our rules. It skips files that it cannot read.
-func CheckSaved(etc string) error {
-	for file := range savedFiles(etc) {
-		if _, name, _ := withoutOurs(file.text); name != "" {
-			return file.warning(name)
-		}
-	}
-	return nil
-}
 
 // CleanSaved takes our rules out of the firewall that is loaded at boot, and returns the paths at which it has kept the
 // files as they were. Its error names the files that still have our rules.
@@ -168,7 +159,7 @@ func readSaved(path string) (f savedFile, err error) {
 	return f, err
 }
 
-var include = regexp.MustCompile(`(?m)^\s*include\s+"([^"]+)"`)
+var include = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\s*include\s+"([^"]+)"`) })
 
 // includedBy returns the files that a text includes. As in nft, a wildcard matches no hidden file.
 func includedBy(text, etc string) (files []string) {
@@ -176,7 +167,7 @@ func includedBy(text, etc string) (files []string) {
 		return nil
 	}
 	isHidden := func(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
-	for _, line := range include.FindAllStringSubmatch(text, -1) {
+	for _, line := range include().FindAllStringSubmatch(text, -1) {
 		pattern := line[1]
 		if !filepath.IsAbs(pattern) {
 			pattern = filepath.Join(etc, pattern)

@@ -8,20 +8,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // This file takes our rules out of the text of a saved firewall. Every other byte stays as it is. It does no I/O.
 
 // The names that packages guard and fullnat give. An administrator's own table may well begin with "systole-" too.
 var (
-	ourTable = regexp.MustCompile(`^systole-(guard-.+|fullnat-.+|selftest)$`)
-	ourChain = regexp.MustCompile(`\bSYSTOLE-FULLNAT-[0-9A-F]+\b`)
+	ourTable = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^systole-(guard-.+|fullnat-.+|selftest)$`) })
+	ourChain = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bSYSTOLE-FULLNAT-[0-9A-F]+\b`) })
 )
 
 // withoutOurs returns a file of nft or iptables-save without our tables and chains, and the name of the first of them; ""
 // if there is none. It fails if the rest might not load without them.
 func withoutOurs(text string) (rest, name string, err error) {
-	if found := ourChainDeclaration.FindStringSubmatch(text); found != nil {
+	if found := ourChainDeclaration().FindStringSubmatch(text); found != nil {
 		rest, err = withoutOurChains(text)
 		return rest, found[1], err
 	}
@@ -32,18 +33,20 @@ func withoutOurs(text string) (rest, name string, err error) {
 }
 
 var (
-	ourChainDeclaration = regexp.MustCompile(`(?m)^:(` + ourChain.String() + `) `)
+	ourChainDeclaration = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^:(` + ourChain().String() + `) `) })
 	// ourChainLine matches the declaration of a chain, a rule in it, or the jump to it. "iptables-save -c" puts counters first.
-	ourChainLine = regexp.MustCompile(`^(:|(\[\d+:\d+\] )?-A (POSTROUTING -j )?)` + ourChain.String())
+	ourChainLine = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(:|(\[\d+:\d+\] )?-A (POSTROUTING -j )?)` + ourChain().String())
+	})
 )
 
 func withoutOurChains(text string) (string, error) {
 	var rest strings.Builder
 	for line := range strings.Lines(text) {
-		if ourChainLine.MatchString(line) {
+		if ourChainLine().MatchString(line) {
 			continue
 		}
-		if name := ourChain.FindString(line); name != "" && !strings.HasPrefix(line, "#") {
+		if name := ourChain().FindString(line); name != "" && !strings.HasPrefix(line, "#") {
 			return "", fmt.Errorf("another rule refers to %s", name)
 		}
 		rest.WriteString(line)
@@ -65,7 +68,7 @@ func withoutOurTables(text string) (_, first string, _ error) {
 	for at, token := range tokens(text) {
 		switch {
 		case token == "{" && depth == 0:
-			removing = len(statement) == 3 && statement[0] == "table" && ourTable.MatchString(statement[2])
+			removing = len(statement) == 3 && statement[0] == "table" && ourTable().MatchString(statement[2])
 			if removing {
 				first, statement = cmp.Or(first, statement[2]), nil
 			}
@@ -80,7 +83,7 @@ func withoutOurTables(text string) (_, first string, _ error) {
 			}
 		case depth > 0: // inside a block, only braces matter
 		case token == "\n", token == ";":
-			if i := slices.IndexFunc(statement, ourTable.MatchString); i >= 0 {
+			if i := slices.IndexFunc(statement, ourTable().MatchString); i >= 0 {
 				mentioned = statement[i]
 			}
 			statement = nil
@@ -103,12 +106,12 @@ func withoutOurTables(text string) (_, first string, _ error) {
 }
 
 // nftToken matches a comment, a quoted string, a separator or a word.
-var nftToken = regexp.MustCompile(`#[^\n]*|"[^"]*"|[{};\n]|[^\s{};#"]+`)
+var nftToken = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#[^\n]*|"[^"]*"|[{};\n]|[^\s{};#"]+`) })
 
 // tokens yields the tokens of an nft file with their offsets, without comments. The last is always a line break.
 func tokens(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
-		for _, place := range nftToken.FindAllStringIndex(text, -1) {
+		for _, place := range nftToken().FindAllStringIndex(text, -1) {
 			if token := text[place[0]:place[1]]; token[0] != '#' && !yield(place[0], token) {
 				return
 			}

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/google/renameio/v2"
+
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/resources/plaintext"
@@ -31,21 +32,6 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	return doc, nil
-}
-
-// ParsePlain parses a file of simple, machine-written XML as a stream, to save memory. It returns nil for any other
-// file; the caller then falls back to [ReadFile] and [cib.Parse], which also report errors.
-func ParsePlain(path string) *cib.Element {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil || !st.Mode().IsRegular() || st.Size() > cib.DefaultMaxBytes || checkMemory(int(st.Size())) != nil {
-		return nil
-	}
-	return cib.ParsePlain(f)
 }
 
 // ReadAll reads and decompresses a document, and converts it to UTF-8 with Unix line endings.

@@ -14,6 +14,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/pair"
 	"systole/crm/exit"
+	"systole/crm/service/proposal"
 )
 
 // Source reads and writes one CIB. It is safe for concurrent use. Its errors
@@ -213,7 +214,7 @@ func (s *Source) Write(ctx context.Context, c Change) (version, output string, e
 		p.ExpectVersion = fmt.Sprintf("%d.%d", c.Expect.AdminEpoch, c.Expect.Epoch)
 	}
 	for _, op := range c.Ops {
-		p.Operations = append(p.Operations, api.OperationOf(op))
+		p.Operations = append(p.Operations, proposal.OperationOf(op))
 	}
 	reply, err := s.client.Propose(ctx, p)
 	switch {

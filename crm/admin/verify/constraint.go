@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/clitext"
 	"systole/crm/model"
 	"systole/crm/options"
+	"systole/resources/plaintext"
 )
 
 // This file checks constraints, cluster properties, and that fencing has a device.
@@ -86,7 +86,7 @@ func (c *checker) reference(e *cib.Element, id string) {
 }
 
 func didYouMean[V any](name string, known map[string]V) string {
-	if n := clitext.Nearest(name, slices.Collect(maps.Keys(known))); n != "" {
+	if n := plaintext.Nearest(name, slices.Collect(maps.Keys(known))); n != "" {
 		return "; did you mean " + n + "?"
 	}
 	return ""
@@ -111,7 +111,7 @@ func (c *checker) property(nv *cib.Element) {
 	name, value := nv.Get("name"), nv.Get("value")
 	p, ok := options.Property(name)
 	if !ok {
-		switch nearest := clitext.Nearest(name, options.Properties()); {
+		switch nearest := plaintext.Nearest(name, options.Properties()); {
 		case slices.Contains(internalProperties, name) || name == "":
 		case nearest != "":
 			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, nearest)

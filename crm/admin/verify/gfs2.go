@@ -11,7 +11,7 @@ import (
 	"systole/crm/service/lockspace"
 )
 
-// This file checks what the cluster file system GFS2 needs: fencing, and its lock manager controld. See docs/operating/gfs2.md.
+// This file checks what the cluster file system GFS2 needs: fencing, and its lock manager controld. See docs/configuring.md.
 
 func isControld(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
 

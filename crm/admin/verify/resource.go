@@ -13,6 +13,7 @@ import (
 	"systole/crm/options"
 	"systole/crm/readiness"
 	"systole/resources"
+	"systole/resources/plaintext"
 )
 
 // This file checks each primitive against its agent's metadata: parameters, operations and meta attributes.
@@ -67,7 +68,7 @@ func (c *checker) attributes(object, kind string, sets []*cib.Element, known []s
 		if slices.Contains(known, name) {
 			continue
 		}
-		if near := clitext.Nearest(name, known); near != "" {
+		if near := plaintext.Nearest(name, known); near != "" {
 			c.add(cib.Warning, object, "%s %q is unknown; did you mean %s?", kind, name, near)
 		} else {
 			c.add(cib.Warning, object, "%s %q is unknown; the cluster ignores it", kind, name)
@@ -152,7 +153,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			if unknown > maxUnknownListed {
 				continue
 			}
-			if near := clitext.Nearest(name, slices.Collect(maps.Keys(known))); near != "" {
+			if near := plaintext.Nearest(name, slices.Collect(maps.Keys(known))); near != "" {
 				c.add(cib.Error, r.ID, "%s has no parameter %q; did you mean %s?", id, name, near)
 			} else {
 				c.add(cib.Error, r.ID, "%s has no parameter %q; crm ra info %s lists the valid ones", id, name, id)

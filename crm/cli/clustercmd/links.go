@@ -87,7 +87,7 @@ func printLinks(c *shell.Call, list linkAnswer) error {
 	w.Flush()
 	c.IO.Printf("%s", table.String())
 	for _, node := range list.Silent {
-		c.Warn("node %s is not responding or is running an older release, so its links are not shown", node)
+		c.Warn("node %s is not responding, so its links are not shown", node)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/readiness"
 	"systole/crm/service/fencesetup"
+	"systole/crm/service/previous"
 	"systole/resources"
 )
 
@@ -81,7 +82,7 @@ func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []stri
 	}
 	defer release()
 	protected, err := fencesetup.Protect(ctx, machines, nodes, mirrorParameters(doc, name, c.Now()))
-	if errors.Is(err, fencesetup.ErrOlderRelease) { // an update of a site must go on; that of the other machine repeats the command
+	if errors.Is(err, previous.ErrUnknownRequest) { // an update of a site must go on; that of the other machine repeats the command
 		c.Warn("the mirror %s is not protected yet, because %v; repeat this after its upgrade", name, err)
 		return nil
 	}

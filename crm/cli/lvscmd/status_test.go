@@ -13,22 +13,22 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/lvs/directorstate"
 )
 
 // balanced is a cluster with directors; this node's own are asked by their sockets.
 type balanced struct {
-	api.Backend
+	apiserver.Backend
 	dir string
 }
 
-func (b balanced) Directors(ctx context.Context) ([]api.NodeDirectors, error) {
+func (b balanced) Directors(ctx context.Context) ([]directorstate.Node, error) {
 	here := directorstate.QueryLocal(ctx, b.dir)
 	here.Node = "a"
-	return []api.NodeDirectors{here,
+	return []directorstate.Node{here,
 		{Node: "b", Directors: []control.Status{{Resource: "lvs", Role: control.Standby}}},
 		{Node: "gone", Error: "it does not answer"},
 	}, nil
@@ -52,9 +52,8 @@ func TestLVSStatus(t *testing.T) {
 		return control.Answer{Status: &control.Status{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{Service: "tcp 192.0.2.10:80", Scheduler: "rr", Servers: []director.Server{
 			{Server: "10.0.0.11:80", Forward: "dr", State: director.StateDown, Reason: "says \x1b[2J\nlvs: active"}}}}}}
 	})
-	new, old := filepath.Join(dir, "new"), filepath.Join(dir, "old")
-	go http.Serve(listen(t, old), http.NotFoundHandler())
-	server := &http.Server{Handler: api.Handler{Backend: balanced{dir: dir}, Access: api.Access{UID: os.Getuid()}}.Routes(), ConnContext: api.ConnContext}
+	new := filepath.Join(dir, "new")
+	server := &http.Server{Handler: apiserver.Handler{Backend: balanced{dir: dir}, Access: apiserver.Access{UID: os.Getuid()}}.Routes(), ConnContext: apiserver.ConnContext}
 	go server.Serve(listen(t, new))
 	crm := func(env map[string]string, args ...string) (out, errs bytes.Buffer, code int) {
 		io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string { return env[name] }}
@@ -69,7 +68,6 @@ func TestLVSStatus(t *testing.T) {
 	}{
 		{"all", new, "", []string{own, "10.0.0.11:80 dr: down, weight 0 of 0, 0 connections, not in the table: says ?[2J?lvs: active\n", "\non b:\nlvs: standby, "}, []string{"cannot list the directors on gone: it does not answer"}, true},
 		{"one", new, "lvs", []string{own}, nil, false},
-		{"an older daemon", old, "", []string{own}, []string{"only the directors on this node were queried: the running daemon is from an older release"}, false},
 		{"no daemon", filepath.Join(dir, "none"), "", []string{own}, []string{"only the directors on this node were queried: cannot reach systoled"}, false},
 	} {
 		env := map[string]string{"SYSTOLE_SOCKET": tt.socket, "HA_RSCTMP": dir}

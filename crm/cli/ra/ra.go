@@ -14,9 +14,9 @@ import (
 	"systole/agents/ocf"
 	"systole/crm/admin/source"
 	"systole/crm/cli"
-	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/resources"
+	"systole/resources/plaintext"
 )
 
 // metadataTimeout bounds one agent's meta-data action; agents answer in milliseconds, and OCF advises 5 s.
@@ -168,7 +168,7 @@ func (a *Agents) installed(ctx context.Context, id resources.AgentID) bool {
 // hint names the nearest agent, or the command that lists them.
 func (a *Agents) hint(ctx context.Context, class, provider, typ string) string {
 	names, err := a.List(ctx, class, provider)
-	if near := clitext.Nearest(typ, names); err == nil && near != "" {
+	if near := plaintext.Nearest(typ, names); err == nil && near != "" {
 		return "did you mean " + near + "?"
 	}
 	return strings.TrimSpace("crm ra list "+class+" "+provider) + " shows the available agents"

@@ -18,13 +18,14 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/service/alerts"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 )
 
 // alerting is a cluster that keeps its configuration and secrets, and sends no alerts.
 type alerting struct {
-	api.Backend
+	apiserver.Backend
 	now *cib.CIB
 
 	notified []string // of servers
@@ -71,7 +72,7 @@ func (a *alerting) serve(t *testing.T) func(input string, args ...string) (statu
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: api.Handler{Backend: a, Access: api.Access{UID: os.Getuid()}, Cluster: mux}.Routes(), ConnContext: api.ConnContext}
+	server := &http.Server{Handler: apiserver.Handler{Backend: a, Access: apiserver.Access{UID: os.Getuid()}, Cluster: mux}.Routes(), ConnContext: apiserver.ConnContext}
 	go server.Serve(l)
 	t.Cleanup(func() { server.Close() })
 	home := t.TempDir()

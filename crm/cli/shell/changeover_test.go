@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/service/apiserver"
 )
 
 // applying is a cluster that carries out patches by the rules of a running one.
@@ -61,7 +62,7 @@ func TestChangeOver(t *testing.T) {
 	} {
 		cluster := &applying{running{doc: document("1", "", c.present, "load=new")}}
 		old := document("7", c.options, resource, "load=old", "pingd=1000", "master-p=10", "shutdown=1800000000", "terminate=true")
-		if code, errs := crmAgainst(t, api.Handler{Backend: cluster, Access: api.Access{UID: os.Getuid()}}, "configure load replace -\n"+old); code != 0 || cluster.commits != 1 {
+		if code, errs := crmAgainst(t, apiserver.Handler{Backend: cluster, Access: apiserver.Access{UID: os.Getuid()}}, "configure load replace -\n"+old); code != 0 || cluster.commits != 1 {
 			t.Fatalf("%s: status %d, %d commits\n%s", c.name, code, cluster.commits, errs)
 		}
 		after, err := cib.ParseCIB([]byte(cluster.doc))

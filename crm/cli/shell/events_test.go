@@ -14,11 +14,12 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
+	"systole/crm/service/apiserver"
 )
 
 // eventDaemon is a cluster to which something happened.
 type eventDaemon struct {
-	api.Backend
+	apiserver.Backend
 	asked api.EventQuery
 }
 
@@ -48,7 +49,7 @@ func TestHistoryEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: api.Handler{Backend: cluster, Access: api.Access{UID: os.Getuid()}}.Routes(), ConnContext: api.ConnContext}
+	server := &http.Server{Handler: apiserver.Handler{Backend: cluster, Access: apiserver.Access{UID: os.Getuid()}}.Routes(), ConnContext: apiserver.ConnContext}
 	defer server.Close()
 	go server.Serve(l)
 	crm := func(args ...string) (string, int) {

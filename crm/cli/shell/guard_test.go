@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"systole/crm/api"
+	"systole/crm/service/apiserver"
 )
 
 // stage is a CIB of two nodes with the primitives up and down, the group g of one and two, and the promotable clone k of
@@ -43,9 +44,9 @@ func stage(events ...string) string {
 		`<resources>` + resources + `</resources><constraints/></configuration><status>` + status + `</status></cib>`
 }
 
-func serving(r *running) api.Handler {
+func serving(r *running) apiserver.Handler {
 	r.status = api.Status{Node: "n1", DC: "n1", Nodes: []api.NodeStatus{{Name: "n1", Online: true}}}
-	return api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}
+	return apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}
 }
 
 // Every way to take a running resource out of the configuration is refused, and crm -F opens it.

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
+	"systole/crm/service/apiserver"
 )
 
 // slowForecast is a daemon that knows of a problem, and never finishes its forecast.
-type slowForecast struct{ api.Backend }
+type slowForecast struct{ apiserver.Backend }
 
 func (slowForecast) Problems(context.Context) ([]problem.Problem, error) {
 	return []problem.Problem{{Kind: problem.Machine, Severity: problem.Warning, Summary: "Node b has lost its address"}}, nil
@@ -35,7 +35,7 @@ func TestHealthWithoutForecast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: api.Handler{Backend: slowForecast{}, Access: api.Access{UID: os.Getuid()}}.Routes(), ConnContext: api.ConnContext}
+	server := &http.Server{Handler: apiserver.Handler{Backend: slowForecast{}, Access: apiserver.Access{UID: os.Getuid()}}.Routes(), ConnContext: apiserver.ConnContext}
 	defer server.Close()
 	go server.Serve(l)
 	var out bytes.Buffer

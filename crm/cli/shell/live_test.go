@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/problem"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/validate"
 	"systole/resources"
@@ -23,7 +24,7 @@ import (
 
 // running is a cluster that has a configuration and counts what is committed.
 type running struct {
-	api.Backend
+	apiserver.Backend
 	doc     string
 	status  api.Status
 	commits int
@@ -78,22 +79,22 @@ func TestCommitToARunningCluster(t *testing.T) {
 	for _, c := range []struct {
 		command string
 		options string
-		old     bool
+		deaf    bool
 		commits int
 		says    string
 	}{
 		{"configure primitive p ocf:systole:Delay params startdelay=1", "", false, 1, ""},
 		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter "ip" of IPaddr2: "192.0.2.300" is not an IP address`},
 		{"-F configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 1, "commit forced"},
-		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: could not ask the resource agents to validate the parameters: the running daemon is from an older release"},
+		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: could not ask the resource agents to validate the parameters"},
 		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: fencing is not in use, so two nodes may write this resource's shared data"},
 		{"configure delete up", "", false, 0, "up is running on n1; stop it first"},
 		{"-F configure primitive db ocf:systole:mysql", "", false, 1, "commit forced"},
 		{"configure primitive db ocf:systole:mysql", `<nvpair id="w" name="accept-unfenced-data" value="2026-12-18"/>`, false, 1, "accepted on 2026-12-18"},
 	} {
 		r := &running{doc: root(c.options)}
-		h := api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}, Cluster: asking.AdminHandler()}
-		if c.old {
+		h := apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}, Cluster: asking.AdminHandler()}
+		if c.deaf {
 			h.Cluster = http.NotFoundHandler()
 		}
 		code, errs := crmAgainst(t, h, c.command)
@@ -104,20 +105,20 @@ func TestCommitToARunningCluster(t *testing.T) {
 }
 
 // crmAgainst runs a command against a daemon's API, and returns the exit status and the standard error.
-func crmAgainst(t *testing.T, h api.Handler, command string) (int, string) {
+func crmAgainst(t *testing.T, h apiserver.Handler, command string) (int, string) {
 	code, _, errs := outputAgainst(t, h, command)
 	return code, errs
 }
 
 // outputAgainst gives the command what follows its first line as standard input.
-func outputAgainst(t *testing.T, h api.Handler, command string) (status int, stdout, stderr string) {
+func outputAgainst(t *testing.T, h apiserver.Handler, command string) (status int, stdout, stderr string) {
 	command, input, _ := strings.Cut(command, "\n")
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
+	server := &http.Server{Handler: h.Routes(), ConnContext: apiserver.ConnContext}
 	go server.Serve(l)
 	defer server.Close()
 	var out, errs bytes.Buffer
@@ -134,7 +135,7 @@ const fenced = `<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" adm
 
 func TestStatusNamesAMachineThatDoesNotWork(t *testing.T) {
 	const fault = "Node b takes no TCP."
-	h := api.Handler{Backend: &running{doc: fenced, status: api.Status{Faults: []string{fault}}}, Access: api.Access{UID: os.Getuid()}}
+	h := apiserver.Handler{Backend: &running{doc: fenced, status: api.Status{Faults: []string{fault}}}, Access: apiserver.Access{UID: os.Getuid()}}
 	for command, want := range map[string]string{"status": "WARNING: " + fault + "\n", "status xml": ""} {
 		if code, errs := crmAgainst(t, h, command); code != 0 || errs != want {
 			t.Errorf("crm %s: status %d and %q, want %q", command, code, errs, want)
@@ -147,7 +148,7 @@ func TestStatusSaysOnceHowThePairStands(t *testing.T) {
 	r := &running{doc: strings.Replace(fenced, `<node id="3" uname="c"/>`, "", 1),
 		status: api.Status{Pair: &api.PairStatus{Peer: "b", State: "waiting", Sentence: sentence, Trouble: true}, Faults: []string{sentence}, Warnings: []string{sentence}}}
 	for command, want := range map[string]int{"status": 1, "cluster status": 1, "status xml": 0, "status simple": 0} {
-		_, out, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}, command)
+		_, out, errs := outputAgainst(t, apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}, command)
 		if strings.Count(out, "Pair: waiting") != want || strings.Count(out+errs, sentence) != want {
 			t.Errorf("crm %s: want the sentence %d times:\n%s%s", command, want, out, errs)
 		}
@@ -159,7 +160,7 @@ func TestClusterStatusJustAfterAStart(t *testing.T) {
 		status api.Status
 		want   bool
 	}{{api.Status{Uptime: 900}, true}, {api.Status{Uptime: 900, Quorum: true}, false}, {api.Status{Uptime: 60_000}, false}} {
-		h := api.Handler{Backend: &running{doc: fenced, status: c.status}, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}
+		h := apiserver.Handler{Backend: &running{doc: fenced, status: c.status}, Access: apiserver.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}
 		if _, errs := crmAgainst(t, h, "cluster status"); strings.Contains(errs, "only just started") != c.want {
 			t.Errorf("after %v ms, quorum %v: %q", c.status.Uptime, c.status.Quorum, errs)
 		}
@@ -169,7 +170,7 @@ func TestClusterStatusJustAfterAStart(t *testing.T) {
 func TestExplainNamesAPairThatWaits(t *testing.T) {
 	for state, want := range map[string]bool{"waiting": true, "alone": false} {
 		r := &running{doc: strings.Replace(fenced, `<node id="3" uname="c"/>`, "", 1), status: api.Status{Pair: &api.PairStatus{State: state, Sentence: "A sentence.", Trouble: true}}}
-		if code, out, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "explain f"); code != 0 || strings.HasPrefix(out, "A sentence.\n") != want {
+		if code, out, errs := outputAgainst(t, apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}}, "explain f"); code != 0 || strings.HasPrefix(out, "A sentence.\n") != want {
 			t.Errorf("%s: status %d\n%s%s", state, code, out, errs)
 		}
 	}
@@ -179,7 +180,7 @@ func TestExplainNamesAPairThatWaits(t *testing.T) {
 func TestFencingByHandIsRefusedWhileAPairWaits(t *testing.T) {
 	for state, refused := range map[string]bool{"waiting": true, "alone without proof": true, "together": false} {
 		r := &running{doc: fenced, status: api.Status{Pair: &api.PairStatus{State: state, Sentence: "A sentence."}}}
-		code, errs := crmAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "-F node fence b")
+		code, errs := crmAgainst(t, apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}}, "-F node fence b")
 		if (code != 0) != refused || (r.commits == 0) != refused || strings.Contains(errs, "A sentence.") != refused {
 			t.Errorf("%s: status %d, %d commits\n%s", state, code, r.commits, errs)
 		}
@@ -199,7 +200,7 @@ func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			r.status.Nodes = append(r.status.Nodes, api.NodeStatus{Name: name, Voter: strings.Contains(c.voters, name), Online: strings.Contains(c.online, name)})
 		}
-		code, errs := crmAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, c.command)
+		code, errs := crmAgainst(t, apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}}, c.command)
 		if refused := c.says != ""; (code == 107) != refused || (r.commits == 0) != refused || !strings.Contains(errs, c.says) {
 			t.Errorf("%+v: status %d, %d commits\n%s", c, code, r.commits, errs)
 		}
@@ -211,7 +212,7 @@ func TestNodeServerPrintsWholeAddresses(t *testing.T) {
 		doc:    `<cib validate-with="pacemaker-3.9"><configuration><nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes></configuration></cib>`,
 		status: api.Status{Nodes: []api.NodeStatus{{Name: "a", Address: "192.0.2.11:7737"}, {Name: "b", Address: "[2001:db8::12]:7737"}}},
 	}
-	_, got, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "node server")
+	_, got, errs := outputAgainst(t, apiserver.Handler{Backend: r, Access: apiserver.Access{UID: os.Getuid()}}, "node server")
 	if want := "192.0.2.11\n2001:db8::12\n"; got != want {
 		t.Errorf("got %q, want %q\n%s", got, want, errs)
 	}

@@ -16,7 +16,9 @@ import (
 	"systole/crm/cli/shell/monitor"
 	"systole/crm/cli/tools/crmmon"
 	"systole/crm/exit"
+	"systole/crm/service/failover"
 	"systole/crm/service/lvs"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
 )
@@ -65,15 +67,15 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	if snapshot.Problems, err = c.Source.Problems(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	snapshot.Failover = client.FailoverSummary(ctx, snapshot.Status)
+	snapshot.Failover = failover.Summary(ctx, client, snapshot.Status)
 	if snapshot.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
-		snapshot.Events = nil // an older daemon does not offer events
+		snapshot.Events = nil // the board is useful without them
 	}
 	return snapshot, nil
 }
 
 // fetchDirectors returns the LVS directors of all nodes, and a message if the list is incomplete.
-func (c *Call) fetchDirectors(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
+func (c *Call) fetchDirectors(ctx context.Context) (nodes []directorstate.Node, missing string) {
 	nodes, localOnly, err := c.Directors(ctx)
 	if err != nil {
 		return nil, "the directors were not queried: " + source.Message(err)

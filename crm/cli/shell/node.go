@@ -15,7 +15,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/tools"
-	"systole/crm/clitext"
 	record "systole/crm/command"
 	"systole/crm/control/pair"
 	"systole/crm/effective"
@@ -25,6 +24,7 @@ import (
 	"systole/crm/service/cluster"
 	"systole/crm/status"
 	"systole/crm/view/display"
+	"systole/resources/plaintext"
 )
 
 // This file implements "crm node": standby, maintenance, attributes, fencing and removal.
@@ -50,7 +50,7 @@ func resourceIDs(root *cib.Element) []string {
 }
 
 func didYouMean(word string, known []string) string {
-	if near := clitext.Nearest(word, known); near != "" && !slices.Contains(known, word) {
+	if near := plaintext.Nearest(word, known); near != "" && !slices.Contains(known, word) {
 		return "; did you mean " + near + "?"
 	}
 	return ""

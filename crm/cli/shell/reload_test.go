@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/exit"
+	"systole/crm/service/apiserver"
 )
 
 // reloading is a cluster in which vip has no reload, and broken refuses it.
@@ -51,7 +52,7 @@ func TestResourceReload(t *testing.T) {
 		{"web b", exit.NotRunning, "", "not running on b"},
 		{"wep", exit.NoSuch, "", "web"},
 	} {
-		h := api.Handler{Backend: &reloading{running{doc: doc}}, Access: api.Access{UID: os.Getuid()}}
+		h := apiserver.Handler{Backend: &reloading{running{doc: doc}}, Access: apiserver.Access{UID: os.Getuid()}}
 		code, out, errs := outputAgainst(t, h, "resource reload "+c.args)
 		if code != int(c.code) || out != c.out || !strings.Contains(errs, c.says) {
 			t.Errorf("got status %d, %q, %q; want %+v", code, out, errs, c)

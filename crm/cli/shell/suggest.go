@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/clitext"
+	"systole/resources/plaintext"
 )
 
 // This file suggests commands for an unknown word ("did you mean …?"). A suggestion is only printed, never run.
@@ -31,11 +31,11 @@ func (c *Command) suggestion(word string) string {
 	root.index(commandsByWord)
 	maps.Copy(commandsByWord, synonyms)
 	candidates := commandsByWord[word]
-	if near := clitext.Nearest(word, c.names()); candidates == nil && near != "" {
+	if near := plaintext.Nearest(word, c.names()); candidates == nil && near != "" {
 		candidates = []string{near}
 	}
 	if candidates == nil {
-		candidates = commandsByWord[clitext.Nearest(word, slices.Collect(maps.Keys(commandsByWord)))]
+		candidates = commandsByWord[plaintext.Nearest(word, slices.Collect(maps.Keys(commandsByWord)))]
 	}
 	if candidates == nil {
 		return strings.Join(append([]string{"crm help"}, c.path()...), " ") + " lists the commands"

@@ -24,6 +24,7 @@ import (
 	"systole/crm/setup/template/form"
 	"systole/crm/setup/template/lamp"
 	"systole/crm/status"
+	"systole/resources/plaintext"
 )
 
 // This file carries out crm template --apply. The owner runs it on each machine. It executes that machine's steps, and
@@ -171,7 +172,7 @@ func (s *session) apply(ctx context.Context, site template.Site, plan template.P
 
 // printNext names the nodes on which the same command is still to be run.
 func (s *session) printNext(nodes ...string) {
-	if where := template.JoinAnd(nodes); where != "" {
+	if where := plaintext.And(nodes); where != "" {
 		s.IO.Printf("Next, on %s: %s\n", where, s.template.Names().Command("--"+string(s.task)))
 	}
 }

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/service/apiserver"
 )
 
 // attributeDaemon is a daemon that has only attributes.
 type attributeDaemon struct {
-	api.Backend
+	apiserver.Backend
 	updates chan api.AttrUpdate
 }
 
@@ -35,7 +36,7 @@ func TestAttrdUpdater(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := attributeDaemon{updates: make(chan api.AttrUpdate, 10)}
-	server := &http.Server{Handler: api.Handler{Backend: k, Access: api.Access{UID: os.Getuid()}}.Routes(), ConnContext: api.ConnContext}
+	server := &http.Server{Handler: apiserver.Handler{Backend: k, Access: apiserver.Access{UID: os.Getuid()}}.Routes(), ConnContext: apiserver.ConnContext}
 	go server.Serve(l)
 	defer server.Close()
 	s := &story{t: t, env: map[string]string{"SYSTOLE_SOCKET": l.Addr().String(), "CRM_meta_on_node": "a"}}

@@ -15,13 +15,14 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli"
 	"systole/crm/clitext"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 )
 
 // secretDaemon is as much of a node as secrets need: a CIB and a vault.
 type secretDaemon struct {
-	api.Backend
+	apiserver.Backend
 	now *cib.CIB
 }
 
@@ -71,8 +72,8 @@ func newSecretDaemon(t *testing.T) (*secretDaemon, *story) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := &http.Server{ConnContext: api.ConnContext, Handler: api.Handler{Backend: d, Cluster: secrets.AdminHandler(),
-		Access: api.Access{UID: os.Getuid()}, Log: slog.New(slog.DiscardHandler)}.Routes()}
+	srv := &http.Server{ConnContext: apiserver.ConnContext, Handler: apiserver.Handler{Backend: d, Cluster: secrets.AdminHandler(),
+		Access: apiserver.Access{UID: os.Getuid()}, Log: slog.New(slog.DiscardHandler)}.Routes()}
 	served := make(chan struct{})
 	go func() { defer close(served); _ = srv.Serve(l) }()
 	t.Cleanup(func() { srv.Close(); <-served })

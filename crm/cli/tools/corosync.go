@@ -95,7 +95,7 @@ func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// linksOf returns the links to a node. A daemon of an older release reports only one address.
+// linksOf returns the links to a node. If the status lists none, the node has one of unknown state.
 func linksOf(n api.NodeStatus) []api.LinkStatus {
 	if len(n.Links) == 0 {
 		return []api.LinkStatus{{Address: n.Address, State: "unknown"}}

@@ -12,11 +12,12 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/tools"
+	"systole/crm/service/apiserver"
 )
 
 // statusDaemon is a daemon that only has a status.
 type statusDaemon struct {
-	api.Backend
+	apiserver.Backend
 	status api.Status
 }
 
@@ -49,8 +50,8 @@ func askDaemon(t *testing.T, st api.Status, tool cli.Program, args string) (code
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := api.Handler{Backend: statusDaemon{status: st}, Access: api.Access{UID: os.Getuid()}}
-	server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
+	h := apiserver.Handler{Backend: statusDaemon{status: st}, Access: apiserver.Access{UID: os.Getuid()}}
+	server := &http.Server{Handler: h.Routes(), ConnContext: apiserver.ConnContext}
 	go server.Serve(l)
 	defer server.Close()
 	var out strings.Builder

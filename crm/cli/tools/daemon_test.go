@@ -17,13 +17,14 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/scheduler"
+	"systole/crm/service/apiserver"
 	"systole/crm/simulate"
 	"systole/crm/status"
 )
 
 // standIn is a daemon that keeps a CIB, carries out its plan when it is asked to settle, and notes whatever else it is asked.
 type standIn struct {
-	api.Backend
+	apiserver.Backend
 	mu    sync.Mutex
 	now   *cib.CIB
 	asked []string
@@ -45,8 +46,8 @@ func (s *story) serve() *standIn {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	h := api.Handler{Backend: d, Access: api.Access{UID: os.Getuid()}}
-	server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
+	h := apiserver.Handler{Backend: d, Access: apiserver.Access{UID: os.Getuid()}}
+	server := &http.Server{Handler: h.Routes(), ConnContext: apiserver.ConnContext}
 	server.SetKeepAlivesEnabled(false)
 	go server.Serve(l)
 	s.t.Cleanup(func() { server.Close() })

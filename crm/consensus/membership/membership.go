@@ -1,7 +1,7 @@
 // Package membership reports which nodes can be reached, with their addresses and versions. It uses
 // the gossip library memberlist. What it says may be some seconds old: status shows it, and other packages
 // read addresses from it. Nothing may ever be started, stopped or fenced because of it. Which nodes
-// are lost is decided by beats (crm/lease).
+// are lost is decided by beats (crm/lease). Only [Membership.AskVersion] returns a fresh answer.
 //
 // A [Membership] runs memberlist's goroutines and a few of its own from Open to
 // Close. memberlist's callbacks must never wait: they only write into a queue with a limit.
@@ -161,6 +161,7 @@ func config(o Options, ring *memberlist.Keyring, v *view, network *fabricTranspo
 	c.Events = v
 	c.Conflict = v
 	c.Alive = v
+	c.Merge = v
 	c.Logger = log.New(logWriter{o.Log}, "", 0)
 	c.LogOutput = nil
 	return c
@@ -204,6 +205,25 @@ func (m *Membership) Join(ctx context.Context, addrs []string) (answered int, er
 		return answered, nil
 	}
 	return 0, errors.Join(errs...)
+}
+
+// AskVersion exchanges gossip with a node, and returns the version of its program.
+func (m *Membership) AskVersion(ctx context.Context, node, addr string) (string, error) {
+	joined := make(chan error, 1)
+	go func() { // memberlist knows no contexts
+		_, err := m.list.Join([]string{addr})
+		joined <- err
+	}()
+	select {
+	case err := <-joined:
+		version, stated := m.view.statedVersion(node)
+		if err == nil && !stated {
+			err = fmt.Errorf("the node at %s is not %s", addr, node)
+		}
+		return version, err
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	}
 }
 
 // Members returns all nodes that were seen since Open, also this one, sorted by name.

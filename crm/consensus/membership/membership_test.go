@@ -207,6 +207,19 @@ func TestIncompatibleNodeIsNotTakenIn(t *testing.T) {
 	})
 }
 
+func TestVersionOfARestartedNodeIsKnownAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		a, b, _ := c.startThree()
+		if err := b.Leave(); err != nil {
+			t.Fatal(err)
+		}
+		c.start(2, func(o *Options) { o.Meta.Version, o.Seeds = "2.0", nil })
+		if version, err := a.AskVersion(t.Context(), "n2", addrOf(2)); version != "2.0" || err != nil {
+			t.Errorf("n2 runs %q (%v), want 2.0", version, err)
+		}
+	})
+}
+
 func TestNameTwice(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		a, _, _ := c.startThree()

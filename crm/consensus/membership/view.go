@@ -19,6 +19,7 @@ type view struct {
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	known  map[string]Member
+	stated map[string]string // by node: its version in the latest exchange
 	meta   Meta
 	coded  []byte // meta as JSON
 	closed bool
@@ -28,7 +29,7 @@ type view struct {
 const eventQueue = 256
 
 func newView(compatible func(int) error) *view {
-	return &view{compatible: compatible, events: make(chan Event, eventQueue), known: map[string]Member{}}
+	return &view{compatible: compatible, events: make(chan Event, eventQueue), known: map[string]Member{}, stated: map[string]string{}}
 }
 
 func (v *view) setMeta(m Meta) error {
@@ -134,6 +135,24 @@ func (v *view) NotifyLeave(n *memberlist.Node) {
 
 // NotifyConflict implements memberlist.ConflictDelegate.
 func (v *view) NotifyConflict(_, other *memberlist.Node) { v.note(EventConflict, other, StateAlive) }
+
+// NotifyMerge implements memberlist.MergeDelegate. It gets the other end's list as it is. So it has the version of a node that
+// has just restarted, whose metadata memberlist ignores until that node has caught up with its former count of changes.
+func (v *view) NotifyMerge(nodes []*memberlist.Node) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, n := range nodes {
+		v.stated[n.Name] = decodeMeta(n.Meta).Version
+	}
+	return nil
+}
+
+func (v *view) statedVersion(node string) (version string, ok bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	version, ok = v.stated[node]
+	return version, ok
+}
 
 // NotifyAlive implements memberlist.AliveDelegate: its error keeps an incompatible node out.
 func (v *view) NotifyAlive(n *memberlist.Node) error {

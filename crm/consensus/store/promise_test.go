@@ -71,8 +71,8 @@ func TestChangedDetectionHoldsTheLease(t *testing.T) {
 	}
 }
 
-// A voter keeps its promise for as long as the leader counts on its lease, by the leader's timing. The
-// leader may be of a release that sends it on streams only. A restart changes nothing.
+// A voter keeps its promise for as long as the leader counts on its lease, by the leader's timing. A restart
+// changes nothing.
 func TestPromiseLastsAsTheLeaderNeedsIt(t *testing.T) {
 	slow, err := lease.Derive(2 * time.Second)
 	if err != nil {
@@ -82,10 +82,8 @@ func TestPromiseLastsAsTheLeaderNeedsIt(t *testing.T) {
 		"heard": func(*node) time.Duration { return slow.Promise },
 		"asked by datagram": func(voter *node) time.Duration {
 			time.Sleep(100 * time.Millisecond)
-			for _, m := range []lease.Renew{{Leader: "a/1", Term: 7}, {Leader: "a/1", Term: 7, Lease: slow.DCLease}} {
-				if _, ok := voter.Promise(m); !ok {
-					t.Errorf("no promise for %+v", m)
-				}
+			if _, ok := voter.Promise(lease.Renew{Leader: "a/1", Term: 7, Lease: slow.DCLease}); !ok {
+				t.Error("no promise")
 			}
 			return slow.Promise
 		},
@@ -186,32 +184,4 @@ func TestPledgeOfAnEarlierRelease(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A voter that does not report its promise may have one that is too short. It refuses such a leader's streams,
-// so its answers count only where its raft follows this one.
-func TestAnswerWithoutThePromiseLength(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
-		dc := c.dc()
-		term := dc.DC().Term
-		for _, n := range c.running() {
-			if n.name != dc.name {
-				c.net.Isolate(n.addr())
-			}
-		}
-		time.Sleep(dc.cfg.Timing.DCLease + time.Millisecond)
-		answer := lease.Renewed{Voter: "b/1", Leader: dc.ID(), Term: term, Sent: dc.clock()}
-		dc.Promised(answer)
-		if dc.LeaseEnd(term) > dc.clock() {
-			t.Error("the answer of a voter that does not follow counts")
-		}
-		answer.Sent += time.Millisecond
-		time.Sleep(time.Millisecond)
-		answer.Commit = 1
-		dc.Promised(answer)
-		if dc.LeaseEnd(term) <= dc.clock() {
-			t.Error("the answer of a voter that follows does not count")
-		}
-	})
 }

@@ -35,7 +35,7 @@ func (c *conn) PeerName() string { return c.peer }
 // PeerRun returns the random ID of the daemon process that has dialled the stream.
 func (c *conn) PeerRun() uint64 { return c.run }
 
-// runPrefix begins the TLS server name (SNI), which carries the ID of the dialling process. Older releases ignore that name.
+// runPrefix begins the TLS server name (SNI), which carries the ID of the dialling process.
 const runPrefix = "run-"
 
 // Close implements net.Conn; repeated calls are harmless.

@@ -127,7 +127,7 @@ func (d memberListener) Accept() (net.Conn, error) {
 func (m *Mesh) admits(c net.Conn, proto Proto) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p, run := m.peers[PeerName(c)], peerRun(c)
+	p, run := m.peers[PeerName(c)], PeerRun(c)
 	if p == nil || run == 0 || run == p.run {
 		return true
 	}

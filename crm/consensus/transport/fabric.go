@@ -41,8 +41,8 @@ const MaxDatagram = 1400
 
 // Datagram is one received packet. Payload belongs to the receiver.
 type Datagram struct {
-	// From is the name of the node that sent it. It is "" for gossip, for a node that nobody has introduced yet, and for
-	// a node of an older release whose packets leave from another address than its own. Beats of a cloned machine are dropped.
+	// From is the name of the node that sent it. It is "" for gossip, and for a node that nobody has introduced yet.
+	// Beats of a cloned machine are dropped.
 	From    string
 	Addr    string // the "ip:port" that it came from
 	Channel Channel

@@ -38,7 +38,7 @@ func RequestPeer(r *http.Request) string {
 	return name
 }
 
-// RoundTripper sends HTTP requests through f. The host of the URL is a node's name ("http://node2/rpc/order").
+// RoundTripper sends HTTP requests through f. The host of the URL is a node's name ("http://node2/rpc/orders").
 func RoundTripper(f Fabric, p Proto) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, hostport string) (net.Conn, error) {
@@ -59,3 +59,6 @@ func RoundTripper(f Fabric, p Proto) *http.Transport {
 // would delay the beats. The connections stay open, so that a later order needs no
 // handshake. For requests that take long, set MaxConnsPerHost to 0.
 const connsPerPeer = 4
+
+// IsNodeRequest reports whether a request has come to a server that uses [ConnContext]: from another node, or from one that joins.
+func IsNodeRequest(r *http.Request) bool { return r.Context().Value(connKey{}) != nil }

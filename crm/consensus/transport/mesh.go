@@ -43,7 +43,7 @@ type peer struct {
 	name         string
 	links        []*link // never empty; replaced as a whole, so that a reader needs no lock after it has got the slice
 	recorded     string  // the address in raft's configuration
-	run          uint64  // random ID of the peer's daemon process; 0 before the first answer, and for an older release
+	run          uint64  // random ID of the peer's daemon process; 0 before the first answer
 	addrsVersion uint32  // version of the address list that this process has announced
 	disowns      bool    // the peer ignores this machine, because another machine has our name
 
@@ -277,7 +277,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 	p := m.byHash[d.Sender.Mark]
 	if p == nil {
 		for _, p := range m.peers {
-			if l := p.linkFrom(d.Addr); l != nil { // an older release; the peer may have been downgraded
+			if l := p.linkFrom(d.Addr); l != nil { // the first releases do not name themselves, and must be known to be refused
 				d.From, p.run, l.heard = p.name, 0, now
 			}
 		}

@@ -68,7 +68,7 @@ func TestCopyIsNamedAndIgnoredUntilItIsTheOnlyOne(t *testing.T) {
 		}
 		defer c.Close()
 	}
-	if c, err := raft.Accept(); err != nil || peerRun(c) != b.wire.(*Secure).sender.Run {
+	if c, err := raft.Accept(); err != nil || PeerRun(c) != b.wire.(*Secure).sender.Run {
 		t.Errorf("the first stream for raft is not the original's: %v", err)
 	}
 

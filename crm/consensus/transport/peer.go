@@ -39,7 +39,7 @@ type LinkState string
 // The states of a link.
 const (
 	LinkUp        LinkState = "up"
-	LinkUnknown   LinkState = "unknown" // not probed yet, or the peer has never answered a probe: it may run an older release
+	LinkUnknown   LinkState = "unknown" // not probed yet, or the peer has never answered a probe
 	LinkNoUDP     LinkState = "no-udp"
 	LinkSmallOnly LinkState = "small-packets-only"
 	LinkNoTCP     LinkState = "no-tcp"

@@ -24,7 +24,7 @@ type Wire interface {
 	Close() error
 }
 
-// Sender identifies the daemon process that has sent an encrypted datagram. Older releases have random bits in its place.
+// Sender identifies the daemon process that has sent an encrypted datagram.
 type Sender struct {
 	Mark uint32 // MarkOf the node's name
 	Run  uint64 // chosen at random when the daemon starts; never 0
@@ -36,8 +36,8 @@ func MarkOf(name string) uint32 {
 	return binary.BigEndian.Uint32(sum[:])
 }
 
-// peerRun returns the Sender.Run of the daemon that has dialled a stream; 0 for older releases and for other programs.
-func peerRun(c net.Conn) uint64 {
+// PeerRun returns the Sender.Run of the daemon that has dialled a stream; 0 for any other program.
+func PeerRun(c net.Conn) uint64 {
 	if r, ok := c.(interface{ PeerRun() uint64 }); ok {
 		return r.PeerRun()
 	}

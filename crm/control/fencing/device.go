@@ -13,7 +13,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// Device is one stonith primitive, as some nodes run it. It travels between nodes as JSON, also to older releases.
+// Device is one stonith primitive, as some nodes run it. It travels between nodes as JSON.
 type Device struct {
 	ID    string
 	Agent string // "fence_ipmilan"

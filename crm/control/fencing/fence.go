@@ -21,7 +21,7 @@ type Call struct {
 	// Target is the node, Port the device's name for it; empty for list and monitor.
 	Target, Port string
 	Timeout      time.Duration
-	// Reason is why the fencing was requested. It is sent separately, because earlier releases refuse unknown JSON fields.
+	// Reason is why the fencing was requested. It is sent separately, because release 1.4.0 refuses unknown JSON fields.
 	Reason string `json:"-"`
 
 	partOf string   // the action whose timeout applies, if that is not Action

@@ -15,7 +15,7 @@ const (
 	AskedCheck   Purpose = "asked-check"   // a standby check that a user has asked for
 )
 
-// paramPurpose carries the purpose as a device parameter, because earlier releases refuse unknown JSON fields.
+// paramPurpose carries the purpose as a device parameter, because release 1.4.0 refuses unknown JSON fields.
 const paramPurpose = "pcmk_purpose"
 
 // For returns the call with a purpose.

@@ -13,7 +13,7 @@ import (
 
 func (d Device) isSBD() bool { return d.Agent == resources.FenceSBD }
 
-// paramBoot carries the boot number as a device parameter, because earlier releases refuse unknown JSON fields.
+// paramBoot carries the boot number as a device parameter, because release 1.4.0 refuses unknown JSON fields.
 const paramBoot = "pcmk_target_boot"
 
 // WithBoot adds the number of the target's current boot to a call of sbd. The agent then counts only the disks that the target

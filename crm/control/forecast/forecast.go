@@ -14,7 +14,7 @@ import (
 // Its JSON form is stable.
 type Forecast struct {
 	Services []Service `json:"services,omitempty"`
-	// Conditions has those of each service. It is absent from a plain forecast, and before release 1.4.0.
+	// Conditions has those of each service. It is absent from a plain forecast.
 	Conditions []Conditions `json:"conditions,omitempty"`
 	// Vital are the nodes without any one of which the cluster would have no quorum, and would stop all services.
 	Vital []string `json:"vital,omitempty"`

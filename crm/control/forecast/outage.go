@@ -7,6 +7,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/status"
+	"systole/resources/plaintext"
 )
 
 // This file finds the nodes that the services cannot do without, after a crash or after a clean shutdown.
@@ -34,7 +35,7 @@ func (c *Cluster) stopsWithoutQuorum() bool {
 func (f Forecast) Losses(names ...string) string {
 	var sentences, nodes []string
 	if f.Vital != nil {
-		sentences = append(sentences, "Losing "+anyOf(f.Vital)+" would now stop all services.")
+		sentences = append(sentences, "Losing "+plaintext.Or(f.Vital)+" would now stop all services.")
 	}
 	stopped := map[string][]string{}
 	for _, s := range f.With(Blocked) {
@@ -52,14 +53,6 @@ func (f Forecast) Losses(names ...string) string {
 		sentences = append(sentences, "Losing "+node+" would now stop "+Some(stopped[node])+".")
 	}
 	return strings.Join(sentences, " ")
-}
-
-func anyOf(nodes []string) string {
-	last := len(nodes) - 1
-	if last == 0 {
-		return nodes[0]
-	}
-	return strings.Join(nodes[:last], ", ") + " or " + nodes[last]
 }
 
 // Departure is a way in which nodes leave cleanly.

@@ -42,7 +42,7 @@ type NetInfo struct {
 
 // Segment is what a machine has learned about the hosts on its network. It is saved on disk, and never changed in place.
 type Segment struct {
-	// Peer has the peer's MAC addresses. Release 1.0.0 does not send them.
+	// Peer has the peer's MAC addresses.
 	Peer []string `json:"peer"`
 	// Proxies are, for each address, the third hosts that have answered while one of the two held it.
 	Proxies map[string][]string `json:"proxies"`

@@ -9,14 +9,13 @@ import (
 )
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
+	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
 	f.Add([]byte("P"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := Decode(b)
 		if err != nil {
 			return
 		}
-		p.Legacy = false
 		again, err := Decode(p.Encode())
 		if err != nil || again != p || p.State.String() == "" {
 			t.Errorf("%+v became %+v, %v", p, again, err)
@@ -26,16 +25,13 @@ func FuzzDecode(f *testing.F) {
 
 // Other releases read this.
 func TestHeartbeatOnTheWire(t *testing.T) {
-	p := Heartbeat{Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8,
+	p := Heartbeat{Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, Echo: Stamp{6, 7}, Deaf: 8,
 		NoTieBreaker: true, DiskHangs: true, Stops: StopFailed, History: History{9, 10, 11, true}}
 	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
-	head := "P" + n(1) + n(2) + "\x09" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
+	head := "P" + n(1) + n(2) + "\x0d" + n(3)[4:] + n(4)[4:] + "\x01" + n(0) + n(6) + n(7) + n(8)
 	want := head + "\x0d\x01\x00\x00\x01" + n(9) + n(10) + n(11) + "\x01" + n(12) + "\x01\x00\x02"
-	if got, err := Decode([]byte(head)); !got.Legacy || got.State != Alone || got.Weight != p.Weight || err != nil {
-		t.Errorf("a pulse of 1.0.0 is read as %+v, %v", got, err)
-	}
-	if got, err := Decode([]byte(want)); got != p || err != nil {
-		t.Errorf("a pulse of 1.1.0 is read as %+v, %v", got, err)
+	if _, err := Decode([]byte(head)); err == nil {
+		t.Error("half a heartbeat is read")
 	}
 	p.Assessments = Assessments{Reachability: Reachable, PeerFlaps: true}
 	want += "\x02\x01"
@@ -56,32 +52,29 @@ func TestEar(t *testing.T) {
 	heard := func(e *Detector, at time.Duration, seq uint64, deaf time.Duration) {
 		e.Receive(start+at, Heartbeat{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
 	}
-	beats := func(e *Detector, incarnation uint64) {
+	beats := func(e *Detector) {
 		for at := 100 * ms; at <= 400*ms; at += 50 * ms {
-			e.NoteTraffic(start+at, incarnation)
+			e.NoteTraffic(start + at)
 		}
 	}
 	for name, c := range map[string]struct {
 		story     func(*Detector)
 		at, grace time.Duration
 		contact   Contact
-		older     bool
 	}{
-		"just started":            {func(*Detector) {}, 349 * ms, 0, InTouch, false},
-		"never heard":             {func(*Detector) {}, 350 * ms, 0, Silent, false},
-		"heard":                   {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 649 * ms, 0, InTouch, false},
-		"dead":                    {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 650 * ms, 0, Silent, false},
-		"restarting with a grant": {func(e *Detector) { heard(e, 300*ms, 2, 0) }, 30 * time.Second, 30 * time.Second, InTouch, false},
-		"deaf":                    {func(e *Detector) { heard(e, 900*ms, 2, 900*ms) }, 901 * ms, 0, OneWay, false},
-		"a late pulse":            {func(e *Detector) { heard(e, 0, 3, 0); heard(e, 300*ms, 2, 0) }, 350 * ms, 0, Silent, false},
-		"beats without pulses":    {func(e *Detector) { heard(e, 0, 2, 0); beats(e, 5) }, 400 * ms, 0, OneWay, false},
-		"an earlier release":      {func(e *Detector) { beats(e, 0) }, 400 * ms, 0, InTouch, true},
-		"gone back to one":        {func(e *Detector) { heard(e, 0, 2, 0); beats(e, 6) }, 400 * ms, 0, InTouch, true},
+		"just started":            {func(*Detector) {}, 349 * ms, 0, InTouch},
+		"never heard":             {func(*Detector) {}, 350 * ms, 0, Silent},
+		"heard":                   {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 649 * ms, 0, InTouch},
+		"dead":                    {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 650 * ms, 0, Silent},
+		"restarting with a grant": {func(e *Detector) { heard(e, 300*ms, 2, 0) }, 30 * time.Second, 30 * time.Second, InTouch},
+		"deaf":                    {func(e *Detector) { heard(e, 900*ms, 2, 900*ms) }, 901 * ms, 0, OneWay},
+		"a late pulse":            {func(e *Detector) { heard(e, 0, 3, 0); heard(e, 300*ms, 2, 0) }, 350 * ms, 0, Silent},
+		"beats without pulses":    {func(e *Detector) { heard(e, 0, 2, 0); beats(e) }, 400 * ms, 0, OneWay},
 	} {
 		e := NewDetector(timing, 9, start)
 		c.story(&e)
-		if f := e.ContactState(start+c.at, c.grace, Names{}); f.Contact != c.contact || f.PeerTooOld != c.older {
-			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.PeerTooOld, c.contact, c.older)
+		if f := e.ContactState(start+c.at, c.grace, Names{}); f.Contact != c.contact {
+			t.Errorf("%s: contact %d, want %d", name, f.Contact, c.contact)
 		}
 	}
 }

@@ -200,16 +200,12 @@ func TestWhoIsOverruled(t *testing.T) {
 		"proof from an earlier boot": {alone(History{Fork: 9, Waited: afterABoot}), alone(History{Fork: 5, Fresh: true})},
 		"confirmed sooner":           {alone(History{Fork: 5, Waited: time.Second}), alone(History{Fork: 5, Waited: time.Hour})},
 	} {
-		c.loser.Since = 1 // its clock is ahead
 		for _, n := range eitherName {
 			loses := func(mine, theirs Heartbeat) bool {
 				return Observation{Names: n, VoteRole: OnlyVoter, ContactState: ContactState{Contact: InTouch, PeerHeartbeat: theirs}}.superseded(mine)
 			}
 			if !loses(c.loser, c.winner) || loses(c.winner, c.loser) {
 				t.Errorf("%s: %s does not see who loses", name, n.Self)
-			}
-			if !loses(c.winner, Heartbeat{State: Alone, Since: 1, Legacy: true}) || loses(c.loser, Heartbeat{State: Alone, Legacy: true}) {
-				t.Errorf("%s: %s does not agree with release 1.0.0", name, n.Self)
 			}
 		}
 	}

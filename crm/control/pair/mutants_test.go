@@ -101,7 +101,7 @@ var mutants = []mutant{
 	{"a removal is not heeded", "state.go", "case f.Revoked:", "case false:", "crm/control/pair.TestOusted"},
 	{"nobody is invited", "state.go", "&& f.PeerReturns", "&& false", "crm/control/pair.TestAddressStaysWhenTheOnlyVoterBoots"},
 	{"histories are not compared", "history.go", "h.Fork != 0 && h.Fork < peer.Shared", "false", inTime},
-	{"the time of day decides", "history.go", "case theirs.Legacy:", "case true:", "crm/control/pair.TestWhoIsOverruled"},
+	{"both logs win", "history.go", "return theirs.History.Fresh", "return false", "crm/control/pair.TestWhoIsOverruled"},
 
 	{"the turns begin at once", "race.go", "span := o.Order.RideOut", "span := time.Duration(0)", hiccups},
 	{"each has its own ride-out", "race.go", "max(own.RideOut, theirs.RideOut)", "own.RideOut", riding},

@@ -21,9 +21,8 @@ func TestTakerLeaves(t *testing.T) {
 		t.Fatal(err)
 	}
 	for taker, want := range map[Taker]lease.Spared{
-		{Name: "b", Reach: Addresses}:                {Resources: "app fs db", Data: true},
-		{Name: "b", Reach: Everything}:               {Resources: "fs db"},
-		{Name: "b", Reach: Everything, Legacy: true}: {Resources: "db"},
+		{Name: "b", Reach: Addresses}:  {Resources: "app fs db", Data: true},
+		{Name: "b", Reach: Everything}: {Resources: "fs db"},
 	} {
 		got := taker.Spared(effective.Read(c.Root(), time.Unix(0, 0)))
 		if got != want {

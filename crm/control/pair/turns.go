@@ -27,8 +27,7 @@ func (s Settings) turns(t lease.Timing) turns {
 
 func (t turns) round() time.Duration { return t.ownLength + t.peerLength }
 
-// extensions yields the extra length of both turns in each round: 0, 1, 3, 7… times the first round. These multiples keep the
-// start of each turn where release 1.1.0, whose rounds do not grow, expects it.
+// extensions yields the extra length of both turns in each round: 0, 1, 3, 7… times the first round. Both machines must use the same.
 func (t turns) extensions() iter.Seq[time.Duration] {
 	usable := min(t.ownLength, t.peerLength) - t.opening
 	return func(yield func(time.Duration) bool) {

@@ -7,7 +7,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
-	"systole/crm/effective"
 	"systole/resources"
 )
 
@@ -103,22 +102,6 @@ func TestSharedData(t *testing.T) {
 		u := FindUnfenced(d.Configuration(), time.Now())
 		if named := len(u.Data)+len(u.Unknown) > 0; named != shares {
 			t.Errorf("%s: %+v", text, u)
-		}
-	}
-}
-
-func TestNewNamesCountOnceAllNodesKnowThem(t *testing.T) {
-	for edition, shares := range map[string]bool{"": true, "1 7": false, "2 7": false} {
-		d := clitext.NewDraft(nil)
-		if err := d.Load("primitive php systemd:php8.2-fpm", clitext.LoadUpdate); err != nil {
-			t.Fatal(err)
-		}
-		v := effective.Read(cib.New("cib").Append(d.Configuration(), cib.New("status").Append(
-			cib.New("node_state", "uname", "a", "incarnation", "5", "risk-edition", "1 5"),
-			cib.New("node_state", "uname", "b", "incarnation", "7", "risk-edition", edition),
-			cib.New("node_state", "uname", "never-joined"))), time.Now())
-		if got := MayShareData(v, v.Resources()[0]); got != shares {
-			t.Errorf("beside the edition %q: got %v", edition, got)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 }
 
 // waitInCharge sleeps until moment, and reports whether the deputy must still act. It returns false if ctx ends, or if a new
-// daemon has renewed the lease: a daemon of an earlier release does not kill the deputy when it starts.
+// daemon has renewed the lease.
 func waitInCharge(ctx context.Context, cfg Config, kept Saved, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
 		if !wake.Sleep(ctx, min(left, pollInterval)) {

@@ -63,7 +63,7 @@ type Saved struct {
 	Incarnation uint64
 	// End is on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
 	End        time.Duration
-	Usual      time.Duration    // the usual length of this node's leases, without restart grants; 0 from an older release
+	Usual      time.Duration    // the usual length of this node's leases, without restart grants
 	Policy     lease.Policy     // what the node must do when the lease ends
 	Index      uint64           // the log index of the CIB that had this policy; an older CIB must not change the policy
 	Held       bool             // End and Policy are those of [Permit.Hold]; not saved: the caller of [New] knows it

@@ -3,7 +3,6 @@ package pairloop
 import (
 	"context"
 	"errors"
-	"time"
 
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
@@ -27,7 +26,7 @@ func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced
 		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(template)
 	}
 	p.retry(ctx, "continuing without "+peer, func() error {
-		if err := p.markProof(d.Waited, time.Now()); err != nil {
+		if err := p.markProof(d.Waited); err != nil {
 			return err
 		}
 		defer wake.Nudge(p.wakeup)

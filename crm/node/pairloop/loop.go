@@ -278,12 +278,12 @@ func (p *Loop) setPeer(peer string) {
 	}
 }
 
-// NoteTraffic records any other datagram from a node as a sign of life. incarnation is 0 unless it is a beat. It never waits.
-func (p *Loop) NoteTraffic(from string, incarnation uint64) {
+// NoteTraffic records any other datagram from a node as a sign of life. It never waits.
+func (p *Loop) NoteTraffic(from string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if from == p.peer && !p.decision.Facts.Withdrawn {
-		p.detector.NoteTraffic(p.cfg.Clock(), incarnation)
+		p.detector.NoteTraffic(p.cfg.Clock())
 	}
 }
 

@@ -21,7 +21,7 @@ func TestMarksHoldForOneBoot(t *testing.T) {
 			f.scope = &pair.Scope{Own: map[string]bool{"db": true}}
 			f.must(f.markForBoot(noteArmed, true))
 			f.must(f.markDirty())
-			f.must(f.markProof(time.Minute, time.Now()))
+			f.must(f.markProof(time.Minute))
 			f.must(f.saveAmended(amended{Boot: 5, Own: f.scope.Own}))
 
 			m := f.marksAt(c.incarnation)
@@ -33,8 +33,8 @@ func TestMarksHoldForOneBoot(t *testing.T) {
 					t.Errorf("%s is %t, want %t", mark, holds, c.want)
 				}
 			}
-			if m.Waited != time.Minute || m.AloneSince == 0 { // rule P10 needs them after a reboot too
-				t.Errorf("it has waited for %v, and is alone since %d; want 1m and a time", m.Waited, m.AloneSince)
+			if m.Waited != time.Minute { // rule P10 needs it after a reboot too
+				t.Errorf("it has waited for %v, want 1m", m.Waited)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func TestNamesOfTheNotes(t *testing.T) {
 		m := f.marksAt(incarnation(5, 1))
 		outlived, err := Outlived(f.cfg.Store)
 		f.must(err)
-		if !m.Armed || !m.Dirty || !m.Fresh || m.AloneSince != 7 || m.Waited != 8 || m.Shared != 9 || outlived != 10 {
+		if !m.Armed || !m.Dirty || !m.Fresh || m.Waited != 8 || m.Shared != 9 || outlived != 10 {
 			t.Errorf("got %+v and outlived %d, want %v", m, outlived, notes)
 		}
 	})

@@ -63,7 +63,7 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 			}
 			f.cfg.Call = func(_ context.Context, _, _ string, _, out any) error {
 				head, tail := theirs.Split()
-				*out.(*Side) = Side{Head: head, Tail: &tail, Runs: strings.Fields(c.runs)}
+				*out.(*Side) = Side{Head: head, Tail: tail, Runs: strings.Fields(c.runs)}
 				return c.err
 			}
 			got := f.meetOnce(t.Context(), pair.Names{Self: "a", Peer: "b"})

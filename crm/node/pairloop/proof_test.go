@@ -47,7 +47,7 @@ func TestOnlyThePeerIsHeard(t *testing.T) {
 		time.Sleep(f.cfg.Timing.DetectWithin)
 		synctest.Wait()
 		f.hearBoot("c", 4)
-		f.NoteTraffic("c", 0)
+		f.NoteTraffic("c")
 		if boot, lately := f.Heard("b"); boot != 3 || lately {
 			t.Errorf("after c's pulse: got boot %d, lately %t; want 3, false", boot, lately)
 		}

@@ -17,7 +17,7 @@ import (
 // machines are in contact. After a failure, only an ARP answer that may be the peer's blocks a takeover. The result is saved on
 // disk.
 
-// PathNetInfo is the URL path of the request for the peer's [pair.NetInfo]. Release 1.0.0 does not know it.
+// PathNetInfo is the URL path of the request for the peer's [pair.NetInfo].
 const PathNetInfo = "/rpc/pair/card"
 
 const noteSegment = "segment"

@@ -157,7 +157,7 @@ func TestFailedCopyChangesNothing(t *testing.T) {
 		"/etc/web/g has changed":      func(s site, _ Comparison) { s.sh("a", "echo later >etc/web/g") },
 		"/etc/web/l has changed":      func(s site, _ Comparison) { s.sh("b", "touch etc/web/l") },
 		"a does not answer":           func(s site, _ Comparison) { delete(s.handlers, "a") },
-		"older release":               func(s site, _ Comparison) { s.handlers["b"] = http.NotFoundHandler() },
+		"no answer":                   func(s site, _ Comparison) { s.handlers["b"] = http.NotFoundHandler() },
 		"old versions cannot be kept": func(s site, _ Comparison) { s.sh("b", "touch state/replaced") },
 		"user no-such does not exist": func(_ site, c Comparison) { c.Differences[2].From.User = "no-such" },
 	} {

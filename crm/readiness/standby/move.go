@@ -8,6 +8,8 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/readiness"
+	"systole/crm/service/apiserver"
+	"systole/crm/service/rpc"
 )
 
 // This file runs the checks on which one planned move depends, on the nodes that take part. It opens and closes no problem.
@@ -31,11 +33,11 @@ func (c *Checker) MoveHandler() http.Handler {
 	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Blocker, error) {
 		all := c.blockers(ctx, m)
 		for i := range all {
-			all[i].Text = api.Redact(ctx, all[i].Text)
+			all[i].Text = apiserver.Redact(ctx, all[i].Text)
 		}
 		return all, nil
 	}
-	return api.Endpoint(api.MaxBody, redacted)
+	return rpc.Endpoint(api.MaxBody, redacted)
 }
 
 // blockers collects the blockers from all nodes of a move.

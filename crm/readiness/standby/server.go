@@ -51,7 +51,7 @@ const roundTimeout = time.Minute
 // replyMargin is subtracted from a deadline before it is passed on, to leave this node the time to send its own answer.
 const replyMargin = 400 * time.Millisecond
 
-// withDeadline passes the deadline of ctx in the query of a path, which earlier releases ignore.
+// withDeadline passes the deadline of ctx in the query of a path.
 func withDeadline(ctx context.Context, path string) string {
 	deadline, _ := ctx.Deadline()
 	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - replyMargin).Milliseconds())
@@ -60,7 +60,7 @@ func withDeadline(ctx context.Context, path string) string {
 // obeyingDeadline limits the context of a request to the deadline that [withDeadline] has put into its query.
 func obeyingDeadline(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // earlier releases give none
+		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // 0 if it is missing
 		ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(within, roundTimeout-replyMargin))
 		defer cancel()
 		next.ServeHTTP(w, r.WithContext(ctx))
@@ -102,7 +102,7 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 
 // Mount adds the routes that other nodes ask.
 func (c *Checker) Mount(mux *rpc.Mux) {
-	mux.Handle(checkPath, obeyingDeadline(api.Endpoint(api.MaxBody, c.checkNow)))
+	mux.Handle(checkPath, obeyingDeadline(rpc.Endpoint(api.MaxBody, c.checkNow)))
 	controlRoute.Mount(mux, c.validateForPeer)
 	needsRoute.Mount(mux, c.needs)
 	moveRoute.Mount(mux, c.localBlockers)
@@ -122,7 +122,7 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 // AdminHandler serves the requests of [Cluster].
 func (c *Checker) AdminHandler() http.Handler {
 	everywhere := func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil }
-	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
+	return obeyingDeadline(rpc.Endpoint(api.MaxBody, everywhere))
 }
 
 // checkNow runs all checks of this node. A check that is still running when ctx ends is reported with its previous result. But it
@@ -157,7 +157,7 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 func (c *Checker) Everywhere(ctx context.Context) []Report {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	return api.FromAll(c.cfg.Workers(), func(node string) Report {
+	return rpc.FromAll(c.cfg.Workers(), func(node string) Report {
 		if node != c.cfg.Node && !command.RecordOf(c.cfg.CIB(), node).Online {
 			return Report{Node: node, Error: "it is offline"}
 		}

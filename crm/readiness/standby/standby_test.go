@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -78,7 +79,8 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	cfg.Node = r.URL.Host
 	w := httptest.NewRecorder()
 	mux := http.NewServeMux()
-	mux.Handle(controlRoute.Path, rpctest.Handler(New(cfg).Mount)) // all other paths are unknown, as in an older release
+	mux.Handle(controlRoute.Path, rpctest.Handler(New(cfg).Mount))
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "null") }) // the peer needs and uses nothing
 	mux.ServeHTTP(w, r)
 	return w.Result(), nil
 }

@@ -16,8 +16,8 @@ import (
 
 	"systole/agents/process"
 	"systole/crm/api"
-	"systole/crm/clitext"
 	"systole/resources"
+	"systole/resources/plaintext"
 )
 
 // Deliverer delivers alerts from this machine: it runs an alert agent, or uses a built-in type such as mail.
@@ -127,7 +127,7 @@ func (w builtinType) validate(t Target) error {
 		if slices.Contains(w.params, name) {
 			continue
 		}
-		if near := clitext.Nearest(name, w.params); near != "" {
+		if near := plaintext.Nearest(name, w.params); near != "" {
 			return fmt.Errorf("%s has no attribute %q; did you mean %s?", t.Path, name, near)
 		}
 		return fmt.Errorf("%s has no attribute %q; valid attributes are %s", t.Path, name, cmp.Or(strings.Join(w.params, ", "), "none"))

@@ -22,6 +22,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/problem"
 	"systole/crm/service/alerts/alerttest"
+	"systole/crm/service/previous"
 )
 
 const chat = `<alerts><alert id="w" path="webhook">` + onlyProblems + `<recipient id="w1" value="http://chat"/></alert></alerts>`
@@ -32,12 +33,12 @@ type olderPeer struct{ t *testing.T }
 func (olderPeer) Names() []string { return []string{"b"} }
 
 func (olderPeer) Exchange(context.Context, string, Ledger) (Ledger, error) {
-	return nil, errors.ErrUnsupported
+	return nil, previous.ErrUnknownRequest
 }
 
 func (p olderPeer) Relay(context.Context, string, Message) (Attempt, error) {
 	p.t.Error("a node of release 1.4.0 was asked to deliver")
-	return Attempt{}, errors.ErrUnsupported
+	return Attempt{}, previous.ErrUnknownRequest
 }
 
 // chatRig is a dispatcher beside an olderPeer, with a chat whose answer the test chooses.

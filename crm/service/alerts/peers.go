@@ -13,6 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/consensus/wake"
+	"systole/crm/service/previous"
 )
 
 // This file is what nodes do for each other: they keep each other's receipts, and deliver a message that another cannot.
@@ -28,7 +29,7 @@ const (
 // Peers are the other nodes of the cluster.
 type Peers interface {
 	Names() []string
-	// Exchange calls [Dispatcher.MergeLedger] on a node. It returns [errors.ErrUnsupported] if the node runs release 1.4.0 or older.
+	// Exchange calls [Dispatcher.MergeLedger] on a node. It returns [previous.ErrUnknownRequest] if the node runs release 1.4.0.
 	Exchange(ctx context.Context, node string, own Ledger) (Ledger, error)
 	// Relay calls [Dispatcher.DeliverForPeer] on a node.
 	Relay(ctx context.Context, node string, m Message) (Attempt, error)
@@ -217,7 +218,7 @@ func (t *Dispatcher) exchange(ctx context.Context) (complete bool) {
 			case err == nil:
 				t.MergeLedger(theirs)
 				states[i] = answering
-			case errors.Is(err, errors.ErrUnsupported):
+			case errors.Is(err, previous.ErrUnknownRequest):
 				states[i] = olderRelease
 			}
 		})

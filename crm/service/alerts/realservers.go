@@ -7,6 +7,7 @@ import (
 
 	"systole/agents/ipvs/director"
 	"systole/crm/api"
+	"systole/crm/service/rpc"
 )
 
 // ServersPath is where [Servers]' handler is mounted.
@@ -52,7 +53,7 @@ type Servers struct {
 
 // Handler answers [ReportServers] at ServersPath.
 func (s Servers) Handler() http.Handler {
-	return api.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
+	return rpc.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
 		if len(r.Changes) > MaxReport {
 			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many real server changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}

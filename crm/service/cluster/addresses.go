@@ -11,7 +11,7 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// This file stores the addresses of all nodes on disk. They are in a separate file, so that older releases do not overwrite them.
+// This file stores the addresses of all nodes on disk.
 
 // Addresses are the "ip:port" addresses of nodes, by name.
 type Addresses map[string][]string
@@ -57,7 +57,7 @@ func (d *Dir) setAddresses(changed Addresses) error {
 		}
 		d.links = next
 	}
-	// Older releases read this node's address from the identity file, so update that too.
+	// The identity file has this node's first address too.
 	if own := changed[d.identity.Node]; len(own) > 0 && own[0] != d.identity.Addr {
 		id := d.identity
 		id.Addr = own[0]

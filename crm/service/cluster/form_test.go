@@ -10,15 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 )
 
 // blankPair are two machines in no cluster.
 func blankPair(t *testing.T) (founder, second FormOptions) {
 	first := netip.MustParseAddrPort(freeAddr(t))
-	founder = FormOptions{Dir: t.TempDir(), Cluster: "test", Node: "n1", Secret: random(32), Now: time.Now,
+	founder = FormOptions{Dir: t.TempDir(), Version: release.Version(), Cluster: "test", Node: "n1", Secret: random(32), Now: time.Now,
 		Addr: first, Peer: netip.AddrPortFrom(first.Addr().Next(), first.Port())}
-	second = FormOptions{Dir: t.TempDir(), Cluster: "test", Node: "n2", Secret: founder.Secret, Now: time.Now, Addr: founder.Peer, Peer: first}
+	second = FormOptions{Dir: t.TempDir(), Version: release.Version(), Cluster: "test", Node: "n2", Secret: founder.Secret, Now: time.Now, Addr: founder.Peer, Peer: first}
 	return founder, second
 }
 

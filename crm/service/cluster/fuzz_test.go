@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/consensus/transport"
 )
 
@@ -79,7 +80,7 @@ func FuzzJoinRequest(f *testing.F) {
 	s := NewServer(ServerOptions{Dir: dir, Host: (*testHost)(&testNode{world: w, name: "n1"}), Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }})
 	h := s.JoinHandler()
 
-	good := joinRequest{TokenID: dir.tokens[0].ID, Secret: random(16), Issuer: "n1", Node: "n2", Addr: "10.0.0.2:7737", Protocol: Protocol, Now: now}
+	good := joinRequest{TokenID: dir.tokens[0].ID, Secret: random(16), Issuer: "n1", Node: "n2", Addr: "10.0.0.2:7737", Version: release.Version(), Protocol: Protocol, Now: now}
 	seed, err := json.Marshal(good)
 	if err != nil {
 		f.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/integration/loopback"
@@ -92,7 +93,7 @@ func (w *world) join(name string, through *testNode) *testNode {
 }
 
 func (w *world) tryJoin(name string, through *testNode, token string, change ...func(*JoinOptions)) (dir string, err error) {
-	o := JoinOptions{Dir: w.t.TempDir(), Host: through.fabric.Addr(), Token: token, Node: name, Addr: freeAddr(w.t), Version: "1.0", User: "tester", Now: w.now}
+	o := JoinOptions{Dir: w.t.TempDir(), Host: through.fabric.Addr(), Token: token, Node: name, Addr: freeAddr(w.t), Version: release.Version(), User: "tester", Now: w.now}
 	for _, c := range change {
 		c(&o)
 	}
@@ -152,7 +153,7 @@ func (w *world) start(path string) *testNode {
 		w.set(n.name, func(m *Member) { m.Addr, m.RaftID, m.Online = id.Addr, "n1/1", true })
 		return n
 	}
-	if err := n.server.Enter(w.t.Context(), Entrant{Name: id.Node, Addr: id.Addr, RaftID: id.Node + "/" + id.ID, Protocol: Protocol, Witness: id.Witness}); err != nil {
+	if err := n.server.Enter(w.t.Context(), Entrant{Name: id.Node, Addr: id.Addr, RaftID: id.Node + "/" + id.ID, Version: release.Version(), Protocol: Protocol, Witness: id.Witness}); err != nil {
 		w.t.Fatal(err)
 	}
 	if err := n.server.reconcile(w.t.Context()); err != nil {

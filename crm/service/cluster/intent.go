@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/service/rpc"
 )
 
 // This file makes init, join and form idempotent: it checks whether the node already is where the command would put it.
@@ -87,7 +88,7 @@ func (d *Dir) knowsHost(ctx context.Context, host string) bool {
 func (d *Dir) revoked(ctx context.Context) bool {
 	others := d.Addresses()
 	delete(others, d.Identity().Node)
-	refusals := api.FromAll(slices.Collect(maps.Keys(others)), func(node string) bool {
+	refusals := rpc.FromAll(slices.Collect(maps.Keys(others)), func(node string) bool {
 		c, err := transport.DialPeer(ctx, d.Credentials(), others[node][0], node, transport.ProtoRPC)
 		if err == nil {
 			c.Close()

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/service/rpc"
 )
 
 // A machine that joined and never started has a certificate: everybody sees it, it
@@ -45,8 +46,8 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 	defer fabric.Close()
 	peers := &http.Client{Transport: transport.RoundTripper(finding{wire: fabric, n: b}, transport.ProtoRPC)}
 	defer peers.CloseIdleConnections()
-	wantRefusal(t, api.AskNode(t.Context(), peers, "n1", tokenRoute.Path, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
-	if err := api.AskNode(t.Context(), peers, "n1", helloRoute.Path, maxPeerBody, struct{}{}, nil); err != nil {
+	wantRefusal(t, rpc.AskNode(t.Context(), peers, "n1", tokenRoute.Path, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
+	if err := rpc.AskNode(t.Context(), peers, "n1", helloRoute.Path, maxPeerBody, struct{}{}, nil); err != nil {
 		t.Errorf("a machine that is about to enter is not heard: %v", err)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/crm/exit"
@@ -165,7 +166,11 @@ func TestIncompatibleReleaseIsRefused(t *testing.T) {
 	a := w.begin()
 	_, err := welcome(t, a, joinRequest{Node: "n2", Version: "9.0", Protocol: Protocol + 1, Now: w.now()})
 	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 9.0)", "install the same release")
+	_, err = welcome(t, a, joinRequest{Node: "n2", Version: "1.3.0", Protocol: Protocol, Now: w.now()})
+	wantRefusal(t, err, int(exit.Protocol), "it runs Systole 1.3.0", "upgrade all nodes to "+release.Oldest())
 	b := w.join("n2", a)
+	err = b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "1.2.3.4:1", RaftID: "x", Version: "1.3.0", Protocol: Protocol})
+	wantRefusal(t, err, int(exit.Protocol), "it runs Systole 1.3.0")
 	err = b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "1.2.3.4:1", RaftID: "x", Version: "0.1", Protocol: ProtocolMin - 1})
 	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 0.1) cannot be admitted")
 }
@@ -176,13 +181,13 @@ func TestSecondMachineOfANameIsRefused(t *testing.T) {
 	a := w.begin()
 	b := w.join("n2", a)
 	id := b.dir.Identity()
-	err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "127.0.0.1:1", RaftID: "n2/other", Protocol: Protocol})
+	err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "127.0.0.1:1", RaftID: "n2/other", Version: release.Version(), Protocol: Protocol})
 	wantRefusal(t, err, api.CodeExists, "cannot use the same name", id.Addr)
 	// The same machine with a new store is let in, and so is one that asks under its own name only.
-	if err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: id.Addr, RaftID: "n2/new", Protocol: Protocol}); err != nil {
+	if err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: id.Addr, RaftID: "n2/new", Version: release.Version(), Protocol: Protocol}); err != nil {
 		t.Errorf("n2 with a new store: %v", err)
 	}
-	err = b.server.Enter(t.Context(), Entrant{Name: "n7", Addr: id.Addr, RaftID: "n7/1", Protocol: Protocol})
+	err = b.server.Enter(t.Context(), Entrant{Name: "n7", Addr: id.Addr, RaftID: "n7/1", Version: release.Version(), Protocol: Protocol})
 	wantRefusal(t, err, api.CodeConfig, "node n2 asked to join under another name, n7")
 }
 
@@ -203,7 +208,7 @@ func TestLoneNodeMoves(t *testing.T) {
 	a := w.begin()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if err := a.server.Enter(ctx, Entrant{Name: "n1", Addr: "192.0.2.1:7737", RaftID: "n1/1", Protocol: Protocol}); err != nil {
+	if err := a.server.Enter(ctx, Entrant{Name: "n1", Addr: "192.0.2.1:7737", RaftID: "n1/1", Version: release.Version(), Protocol: Protocol}); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := find(w.list(), "n1"); m.Addr != "192.0.2.1:7737" {
@@ -229,7 +234,7 @@ func TestEnterWaitsForADC(t *testing.T) {
 	w.dc = ""
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	err := b.server.Enter(ctx, Entrant{Name: "n2", Addr: b.dir.Identity().Addr, RaftID: "r", Protocol: Protocol})
+	err := b.server.Enter(ctx, Entrant{Name: "n2", Addr: b.dir.Identity().Addr, RaftID: "r", Version: release.Version(), Protocol: Protocol})
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}

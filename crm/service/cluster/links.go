@@ -38,7 +38,7 @@ type LinkStatus struct {
 // LinkList is the answer of "crm cluster link list".
 type LinkList struct {
 	Links []LinkStatus `json:"links"`
-	// Silent are the nodes that did not say how they see their links: they are down, or run an older release.
+	// Silent are the nodes that did not say how they see their links: they are down.
 	Silent []string `json:"silent,omitempty"`
 }
 
@@ -106,11 +106,11 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 		}
 	}
 	if r.Remove && len(list.Silent) > 0 {
-		return nil, refuse(api.CodeUnsafe, "refused: some nodes are not responding or are running an older release (%s), and removing this link might cut them off; start, upgrade or remove those nodes first", strings.Join(list.Silent, ", "))
+		return nil, refuse(api.CodeUnsafe, "refused: some nodes are not responding (%s), and removing this link might cut them off; start or remove those nodes first", strings.Join(list.Silent, ", "))
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Addrs)) {
 		if all[node] == nil {
-			return nil, refuse(api.CodeNoSuch, "node %s is not in the cluster, is not responding, or is running an older release: see \"crm cluster link list\"", node)
+			return nil, refuse(api.CodeNoSuch, "node %s is not in the cluster, or is not responding: see \"crm cluster link list\"", node)
 		}
 		if !r.Remove {
 			all[node] = append(all[node], r.Addrs[node]...)

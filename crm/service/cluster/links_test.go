@@ -32,7 +32,7 @@ func TestNoLinkIsRemovedThatANodeNeeds(t *testing.T) {
 	}
 	list.Silent = []string{"c"}
 	_, err = list.after(LinkRequest{Addresses{"a": {two}}, true})
-	wantRefusal(t, err, api.CodeUnsafe, "older release (c)")
+	wantRefusal(t, err, api.CodeUnsafe, "not responding (c)")
 }
 
 func TestEachBreakAndRepairIsReportedOnce(t *testing.T) {

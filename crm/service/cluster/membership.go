@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
@@ -96,7 +98,7 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if !self {
 		return enterReply{DC: dc}, nil
 	}
-	if err := Compatible(e.Protocol); err != nil {
+	if err := cmp.Or(Compatible(e.Protocol), release.CheckPeer("it", e.Version)); err != nil {
 		return enterReply{}, refuse(int(exit.Protocol), "node %s (release %s) cannot be admitted to the cluster: %v", e.Name, e.Version, err)
 	}
 	members, err := s.o.Host.Members(ctx)
@@ -160,7 +162,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 		return Report{}, err
 	}
 	s.left.Store(true)
-	api.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
+	rpc.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
 	return Report{Done: []string{
 		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys have been deleted.",
 		"systoled will now exit; run systemctl disable systoled to keep it from starting again.",

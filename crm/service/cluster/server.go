@@ -67,8 +67,8 @@ func NewServer(o ServerOptions) *Server {
 // JoinHandler serves the requests of joining machines (transport.ProtoJoin), which have no certificate yet.
 func (s *Server) JoinHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+joinPath, api.Endpoint(maxJoinRequest, s.handleJoin))
-	mux.Handle("POST "+callBackPath, api.Endpoint(maxJoinRequest, s.callBack))
+	mux.Handle("POST "+joinPath, rpc.Endpoint(maxJoinRequest, s.handleJoin))
+	mux.Handle("POST "+callBackPath, rpc.Endpoint(maxJoinRequest, s.callBack))
 	return mux
 }
 
@@ -115,20 +115,20 @@ func (s *Server) PeerMux() *rpc.Mux {
 	return mux
 }
 
-// AdminHandler serves the requests of [Admin], as api.Handler.Cluster.
+// AdminHandler serves the requests of [Admin], as apiserver.Handler.Cluster.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+pathStatus, api.Endpoint(maxPeerBody, s.status))
-	mux.Handle("POST "+pathLinks, api.Endpoint(maxPeerBody, s.links))
+	mux.Handle("POST "+pathStatus, rpc.Endpoint(maxPeerBody, s.status))
+	mux.Handle("POST "+pathLinks, rpc.Endpoint(maxPeerBody, s.links))
 	for path, h := range map[string]http.Handler{
-		pathToken:  api.Endpoint(maxPeerBody, s.token),
-		pathLeave:  api.Endpoint(maxPeerBody, s.leave),
-		pathRemove: api.Endpoint(maxPeerBody, s.remove),
-		pathRotate: api.Endpoint(maxPeerBody, s.rotate),
-		pathLink:   api.Endpoint(maxPeerBody, s.changeLinks),
-		pathBackup: api.Endpoint(maxPeerBody, s.backup),
+		pathToken:  rpc.Endpoint(maxPeerBody, s.token),
+		pathLeave:  rpc.Endpoint(maxPeerBody, s.leave),
+		pathRemove: rpc.Endpoint(maxPeerBody, s.remove),
+		pathRotate: rpc.Endpoint(maxPeerBody, s.rotate),
+		pathLink:   rpc.Endpoint(maxPeerBody, s.changeLinks),
+		pathBackup: rpc.Endpoint(maxPeerBody, s.backup),
 	} {
-		mux.Handle("POST "+path, api.RootOnly("change the cluster", h))
+		mux.Handle("POST "+path, rpc.RootOnly("change the cluster", h))
 	}
 	return mux
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/conf/release"
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
 )
@@ -238,7 +239,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 			t.Errorf("the removed n3 dials %s: %v", to.name, err)
 		}
 	}
-	err = c.server.Enter(t.Context(), Entrant{Name: "n3", Addr: c.dir.Identity().Addr, RaftID: "r", Protocol: Protocol})
+	err = c.server.Enter(t.Context(), Entrant{Name: "n3", Addr: c.dir.Identity().Addr, RaftID: "r", Version: release.Version(), Protocol: Protocol})
 	if !errors.Is(err, transport.ErrRevoked) {
 		t.Errorf("the removed n3 asks to enter: %v", err)
 	}

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/controld/kernel"
-	"systole/crm/api"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/lockspace"
+	"systole/crm/service/rpc"
 )
 
 // This file serves the fcntl(2) locks that this node's processes take on GFS2. Each node stores only its own locks, and
@@ -357,7 +357,7 @@ func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) 
 		err error
 	}
 	var failed error
-	answers := api.FromAll(others, func(node string) answer {
+	answers := rpc.FromAll(others, func(node string) answer {
 		c, err := s.ask(ctx, node, l)
 		return answer{c, err}
 	})

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"systole/agents/controld/kernel"
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/service/lockspace"
@@ -50,7 +49,7 @@ func (s *Service) checkNotMountedElsewhere(ctx context.Context, c *cib.CIB, spac
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PeerTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(command.NodeNames(c), func(name string) bool { return name == s.cfg.Name || command.RecordOf(c, name).Silent() })
-	return errors.Join(api.FromAll(others, func(node string) error {
+	return errors.Join(rpc.FromAll(others, func(node string) error {
 		has, err := hasRoute.Ask(ctx, s.cfg.Peers, node, space)
 		if err != nil {
 			return fmt.Errorf("cannot determine whether %s has the file system mounted (%w); either power that node off, or bring it online with this release of Systole", node, err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"systole/agents/client"
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
@@ -120,8 +119,6 @@ func (r *run) checkAddress(ctx context.Context, a address, node string) (evidenc
 	f, err := r.finding(ctx, node, readiness.Key{Check: readiness.Reachable, Resource: a.Resource}, "")
 	untested := a.Address.String() + " not tested: "
 	switch {
-	case api.ExitCode(err) == api.CodeProtocol:
-		return untested + node + " runs an earlier release", nil
 	case err != nil:
 		return "", err
 	case a.SkipReason() != "":

@@ -19,6 +19,8 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
 	"systole/crm/readiness/standby"
+	"systole/crm/service/apiserver"
+	"systole/crm/service/proposal"
 	"systole/crm/status"
 )
 
@@ -30,7 +32,7 @@ type Conductor struct {
 	CIB    func() *cib.CIB
 	// CatchUp waits until CIB has every committed change.
 	CatchUp func(context.Context)
-	Backend api.Backend
+	Backend apiserver.Backend
 	// RecordEvent writes an event into the history.
 	RecordEvent func(context.Context, command.Told)
 	// Check has all nodes check whether they could take over the services for which they are the standby.
@@ -117,7 +119,7 @@ func (c *Conductor) propose(ctx context.Context, before *cib.CIB, after *cib.Ele
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	reply, err := c.Backend.Propose(ctx, api.Proposal{
-		Operations:    []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
+		Operations:    []api.CIBOperation{proposal.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
 		ExpectVersion: fmt.Sprintf("%d.%d", before.Version().AdminEpoch, before.Version().Epoch),
 		Origin:        "crm cluster drill",
 	})

@@ -10,10 +10,10 @@ import (
 	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/api"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/readiness"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/status"
 )
 
@@ -70,7 +70,7 @@ func (r *run) awaitRealServers(ctx context.Context) (served []string, _ error) {
 	return served, err
 }
 
-func realServers(all []api.NodeDirectors, webs []string) (served []string, _ error) {
+func realServers(all []directorstate.Node, webs []string) (served []string, _ error) {
 	id := catalog.Lamp.ID(catalog.Director)
 	for _, n := range all {
 		for _, d := range n.Directors {

@@ -9,15 +9,16 @@ import (
 	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/catalog/farmtest"
 	"systole/crm/control/drill"
+	"systole/crm/service/apiserver"
+	"systole/crm/service/lvs/directorstate"
 )
 
 // farmNetwork has the faults of a farm whose active machine is b.
 type farmNetwork struct {
-	api.Backend
+	apiserver.Backend
 	Clients
 	cutOff, down string
 }
@@ -33,7 +34,7 @@ func (n farmNetwork) Visit(_ context.Context, from, _ string, questions []client
 	return answers, nil
 }
 
-func (n farmNetwork) Directors(context.Context) ([]api.NodeDirectors, error) {
+func (n farmNetwork) Directors(context.Context) ([]directorstate.Node, error) {
 	var v director.Virtual
 	for _, node := range []string{"a", "b", "c"} {
 		s := director.Server{Node: node, State: director.StateUp}
@@ -43,7 +44,7 @@ func (n farmNetwork) Directors(context.Context) ([]api.NodeDirectors, error) {
 		v.Servers = append(v.Servers, s)
 	}
 	active := control.Status{Resource: "lvs", Role: control.Active, Services: []director.Virtual{v}}
-	return []api.NodeDirectors{{Node: "b", Directors: []control.Status{active}}}, nil
+	return []directorstate.Node{{Node: "b", Directors: []control.Status{active}}}, nil
 }
 
 func TestDrillChecksTheWholeFarm(t *testing.T) {

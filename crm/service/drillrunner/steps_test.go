@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/drill"
+	"systole/crm/service/apiserver"
 )
 
 // webOn is the CIB of a pair whose only service runs on a node.
@@ -37,7 +38,7 @@ func webOn(t *testing.T, node string) *cib.CIB {
 
 // slowDC accepts every change. It reports an idle cluster, the first time after a delay.
 type slowDC struct {
-	api.Backend
+	apiserver.Backend
 	delay time.Duration
 	// committed is the DC's CIB from that answer on. The conductor has to catch up to see it.
 	committed, known *cib.CIB

@@ -36,7 +36,7 @@ func TestLargeChange(t *testing.T) {
 	}
 	c, e := start(t), change(cib.OpCreate, "resources", "", `<group id="g">`+b.String()+`</group>`)
 	next, _ := command.Apply(c, e)
-	if got := Of(Applied{Entry: e, Before: c, After: next}); len(got) != 1 || !got[0].Concerns("r11") || !strings.HasSuffix(got[0].Text, "and 5 more") {
+	if got := Of(Applied{Entry: e, Before: c, After: next}); len(got) != 1 || !concerns(got[0], "r11") || !strings.HasSuffix(got[0].Text, "and 5 more") {
 		t.Errorf("told %+v", got)
 	}
 }

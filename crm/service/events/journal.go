@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"systole/crm/api"
+	"systole/crm/status"
 )
 
 // Limits of the journal. They cover weeks of a healthy cluster, and some hours of one in which something fails all the time.
@@ -101,5 +102,15 @@ func (j *Journal) Newest() string {
 func matches(q api.EventQuery, resources []string, e api.HistoryEvent) bool {
 	inPeriod := (q.Since.IsZero() || !e.Time.Before(q.Since)) && (q.Until.IsZero() || !e.Time.After(q.Until))
 	onNode := q.Node == "" || slices.Contains(e.Nodes, q.Node)
-	return inPeriod && onNode && (q.Resource == "" || slices.ContainsFunc(resources, e.Concerns))
+	isConcerned := func(id string) bool { return concerns(e, id) }
+	return inPeriod && onNode && (q.Resource == "" || slices.ContainsFunc(resources, isConcerned))
+}
+
+// concerns reports whether the event is about a resource, one of its instances or the node that it ran on, or about another
+// object with this id.
+func concerns(e api.HistoryEvent, id string) bool {
+	same := func(name string) bool {
+		return name == id || status.BaseName(name) == id || name == status.BaseName(id)
+	}
+	return slices.ContainsFunc(e.Resources, same) || slices.ContainsFunc(e.Affected, same) || slices.Contains(e.Objects, id)
 }

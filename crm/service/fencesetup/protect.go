@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strings"
+
+	"systole/crm/service/previous"
 )
 
 // This file gives a DRBD resource a shared secret, and the checksum with which its disks are compared. DRBD disconnects for good
 // if the sides disagree on either when they meet, so all sides are changed together. The secret must never reach a message.
-
-// ErrOlderRelease means that a side's daemon is too old for [Protect], which has then changed no setting.
-var ErrOlderRelease = errors.New("runs an older release of Systole")
 
 // protectedSide is a side with the file that defines the resource.
 type protectedSide struct {
@@ -43,7 +41,7 @@ func Protect(ctx context.Context, machines Machines, nodes []string, params map[
 	for _, s := range sides {
 		if _, err := machines.Run(ctx, s.node, Script{"mirror-hide", []string{conf, name}}); err != nil {
 			if strings.Contains(err.Error(), "has no step") {
-				err = fmt.Errorf("%s %w", s.node, ErrOlderRelease)
+				err = fmt.Errorf("%s %w", s.node, previous.ErrUnknownRequest)
 			}
 			return nil, err
 		}

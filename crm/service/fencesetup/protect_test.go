@@ -6,6 +6,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"systole/crm/service/previous"
 )
 
 // protecting is a world whose daemons know the scripts of [Protect], except on the node older.
@@ -52,7 +54,7 @@ func TestProtectGivesBothSidesOneSecret(t *testing.T) {
 // Sides that disagree would not reconnect.
 func TestProtectChangesAllSidesOrNone(t *testing.T) {
 	p := protecting{newWorld(), "b"}
-	if err := p.protect(t); !errors.Is(err, ErrOlderRelease) || !maps.Equal(p.state, newWorld().state) {
+	if err := p.protect(t); !errors.Is(err, previous.ErrUnknownRequest) || !maps.Equal(p.state, newWorld().state) {
 		t.Errorf("beside an older release: %v, %v", err, p.state)
 	}
 	for lost := 1; ; lost++ {

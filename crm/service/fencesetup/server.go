@@ -53,14 +53,14 @@ func (s *Server) Mount(peers *rpc.Mux) http.Handler {
 	admin.Handle("POST "+AdminPrefix+"write", relay(s, peers, "write", s.writeAllowed))
 	admin.Handle("POST "+AdminPrefix+"run", relay(s, peers, "run", run))
 	admin.Handle("POST "+AdminPrefix+"lock", relay(s, peers, "lock", s.lock.claim))
-	return api.RootOnly("set up fencing", admin)
+	return rpc.RootOnly("set up fencing", admin)
 }
 
 // relay mounts handle as a route for other nodes. It returns the handler for crm, which runs handle on the node that is addressed.
 func relay[In, Out any](s *Server, peers *rpc.Mux, verb string, handle func(context.Context, In) (Out, error)) http.Handler {
 	route := rpc.Route[In, Out]{Path: rpc.Prefix + "fencing/" + verb}
 	route.Mount(peers, handle)
-	return api.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (Out, error) {
+	return rpc.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (Out, error) {
 		return route.Local(s.Node, handle).Ask(ctx, s.Peers, r.Node, r.Request)
 	})
 }

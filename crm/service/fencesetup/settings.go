@@ -8,9 +8,9 @@ import (
 	"sync"
 	"unicode"
 
-	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/redact"
+	"systole/resources/plaintext"
 )
 
 // This file parses NAME=VALUE and NODE.NAME=VALUE. No error quotes a value, which may be a misplaced password.
@@ -83,7 +83,7 @@ func (p *Plan) checkNames(parameters []string) error {
 				continue
 			}
 			hint := "crm ra info stonith:" + p.Kind.agent + " lists them"
-			if near := clitext.Nearest(name, known); near != "" {
+			if near := plaintext.Nearest(name, known); near != "" {
 				hint = "did you mean " + near + "?"
 			} else if p.Kind.agent == "" {
 				hint = "it has only " + strings.Join(known, ", ")

@@ -25,8 +25,8 @@ import (
 	"systole/agents/process"
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
-	"systole/crm/api"
 	"systole/crm/readiness/datasearch"
+	"systole/crm/service/rpc"
 )
 
 const (
@@ -62,7 +62,7 @@ type Machine struct {
 	Error string `json:"error,omitempty"` // why the machine could not be inspected
 	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
 
-	Release  string       `json:"release"` // of Systole; empty up to 1.0.0
+	Release  string       `json:"release"` // of Systole
 	Hostname string       `json:"hostname"`
 	Nets     []Net        `json:"nets"`
 	Gateways []netip.Addr `json:"gateways"` // the routers of its default routes that answer a ping
@@ -75,7 +75,7 @@ type Machine struct {
 
 	Answers      string    `json:"answers"` // the template's file in AnswersDir
 	AnswersSaved time.Time `json:"answered"`
-	// Rendered is the template's file in RenderedDir, which may be empty. Releases up to 1.2.0 report nil.
+	// Rendered is the template's file in RenderedDir, which may be empty. It is nil if the machine has not answered.
 	Rendered *string `json:"rendered,omitempty"`
 
 	Files          map[string]File     `json:"files"`
@@ -86,7 +86,7 @@ type Machine struct {
 	AddressesInUse []netip.Addr        `json:"taken"`  // the Addresses that another host has
 	Unreachable    []string            `json:"silent"` // the Hosts that do not answer
 
-	// Sites has all files in AnswersDir, by name. Releases up to 1.1.0 report none of the fields from here to Exports.
+	// Sites has all files in AnswersDir, by name.
 	Sites    map[string]Saved     `json:"sites"`
 	Groups   map[string]string    `json:"groups"` // GID by name
 	Dirs     map[string]Dir       `json:"dirs"`
@@ -95,11 +95,9 @@ type Machine struct {
 	Mirrors  Mirrors              `json:"mirrors"`
 	Exports  []string             `json:"exports"`
 
-	// Trials and Writes are missing from the answers of releases up to 1.2.0.
 	Trials []TrialResult `json:"trials,omitempty"`
 	Writes Writes        `json:"writes,omitzero"`
 
-	// The following are missing from the answers of releases up to 1.3.0.
 	Installer Installer `json:"installer,omitempty"`
 	Firewall  Firewall  `json:"firewall,omitempty"`
 	PHP       PHPs      `json:"php,omitzero"`
@@ -183,7 +181,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Trials = runTrials(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
 	m.Firewall = ActiveFirewall(ctx)
-	if slices.Contains(q.Files, PHPProgram) { // the request for PHP is implied by Files, because older daemons refuse new fields
+	if slices.Contains(q.Files, PHPProgram) { // the request for PHP is implied by Files, because release 1.4.0 refuses new fields
 		m.PHP = phps(ctx)
 	}
 
@@ -251,7 +249,7 @@ const hostTimeout = 2 * time.Second
 func (l Local) unreachableHosts(ctx context.Context, hosts []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	return api.FromAll(hosts, func(host string) string {
+	return rpc.FromAll(hosts, func(host string) string {
 		if _, err := netip.ParseAddr(host); err == nil {
 			if l.Wire.Ping(ctx, host) {
 				return ""

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"systole/agents/check"
 	"systole/crm/cib"
@@ -22,7 +23,9 @@ var listParameters = strings.Fields(`addresses allow clientspec directory envfil
 	servers to vip pcmk_host_list pcmk_host_map accept_nondurable`)
 
 // argumentsName matches the parameters whose value is arguments even if it is one word, such as cmdline_options.
-var argumentsName = regexp.MustCompile(`(?i)(args?|arguments|opts|[-_]options|params|parameters|flags)$`)
+var argumentsName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)(args?|arguments|opts|[-_]options|params|parameters|flags)$`)
+})
 
 // freeText collects what it masks in CIBs, because logs and messages may repeat it.
 type freeText struct{ masked []string }
@@ -98,19 +101,19 @@ func (f *freeText) value(name, value string, isParameter bool) string {
 	case name == "description", name == "comment":
 		return f.description(value)
 	case hasStatements(name, value):
-		return statementWord.ReplaceAllStringFunc(value, f.statementWord)
+		return statementWord().ReplaceAllStringFunc(value, f.statementWord)
 	case slices.Contains(listParameters, name):
 		return value
 	case !isParameter && !strings.HasPrefix(value, "/"): // such as a node's replication record
 		return value
-	case len(words) > 1, argumentsName.MatchString(name), isOption.MatchString(value):
+	case len(words) > 1, argumentsName().MatchString(name), isOption().MatchString(value):
 		return f.command(value)
 	}
 	return value
 }
 
 // isOption matches "-pX" and "--pin=X", but no negative number.
-var isOption = regexp.MustCompile(`^--?[A-Za-z]`)
+var isOption = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--?[A-Za-z]`) })
 
 func (f *freeText) description(text string) string {
 	f.masked = append(f.masked, text)
@@ -159,7 +162,7 @@ func hasStatements(name, value string) bool {
 }
 
 // statementWord matches a comment, or a word of a statement with its quoted parts. A quote that is not closed takes the rest.
-var statementWord = regexp.MustCompile(`#[^\n]*|(?s:"(?:\\.|[^"\\])*"?|'[^']*'?|[^\s;"'])+`)
+var statementWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#[^\n]*|(?s:"(?:\\.|[^"\\])*"?|'[^']*'?|[^\s;"'])+`) })
 
 func (f *freeText) statementWord(word string) string {
 	if strings.HasPrefix(word, "#") {

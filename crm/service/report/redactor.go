@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -51,11 +52,11 @@ func distinct(texts []string) []string { return slices.Compact(slices.Sorted(sli
 func (r redactor) text(s string) string { return r.redactFree(r.secrets.Replace(s)) }
 
 // jsonString matches a string of JSON, with the colon that follows a key.
-var jsonString = regexp.MustCompile(`"(?:\\.|[^"\\])*":?`)
+var jsonString = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"(?:\\.|[^"\\])*":?`) })
 
 // json returns a value as JSON. An argument may be any word or number, so it is removed only from strings that are no keys.
 func (r redactor) json(v any) []byte {
-	return []byte(jsonString.ReplaceAllStringFunc(r.secrets.Replace(asJSON(v)), func(quoted string) string {
+	return []byte(jsonString().ReplaceAllStringFunc(r.secrets.Replace(asJSON(v)), func(quoted string) string {
 		if strings.HasSuffix(quoted, ":") {
 			return quoted
 		}
@@ -91,9 +92,9 @@ func withAgentOutput(e *cib.Element, redactText func(string) string) *cib.Elemen
 }
 
 var (
-	plainWord = regexp.MustCompile(`[[:alnum:]]+`)
+	plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[[:alnum:]]+`) })
 	// shortWord matches the arguments that are also parts of many other words, as "all" is of "called".
-	shortWord = regexp.MustCompile(`^[[:alnum:]]{3,5}$`)
+	shortWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[[:alnum:]]{3,5}$`) })
 )
 
 // wordBlotter returns a function that removes words from a text. It spares those that the masked CIB shows anyway, such as
@@ -112,7 +113,7 @@ func wordBlotter(words []string, shown *cib.Element) func(string) string {
 	for _, word := range words {
 		switch {
 		case public[word]:
-		case shortWord.MatchString(word):
+		case shortWord().MatchString(word):
 			short[word] = true
 		default:
 			long = append(long, word)
@@ -123,7 +124,7 @@ func wordBlotter(words []string, shown *cib.Element) func(string) string {
 		if text = blotter.Replace(text); len(short) == 0 {
 			return text
 		}
-		return plainWord.ReplaceAllStringFunc(text, func(word string) string {
+		return plainWord().ReplaceAllStringFunc(text, func(word string) string {
 			if short[word] {
 				return redact.Blotted
 			}

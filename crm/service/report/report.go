@@ -21,6 +21,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/redact"
+	"systole/crm/service/apiserver"
 )
 
 // Span is the period that a report covers.
@@ -42,7 +43,7 @@ type Local struct {
 	Node    string
 	Version string
 	// Backend answers for this node.
-	Backend api.Backend
+	Backend apiserver.Backend
 	Private redact.Source // reports which parameters agents mark as private; may be nil
 	// Log returns the daemon's log for a period, up to the given number of bytes.
 	Log func(context.Context, Span, int) ([]byte, error)

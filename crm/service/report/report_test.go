@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/service/apiserver"
 	"systole/crm/service/rpc/rpctest"
 )
 
@@ -28,7 +29,7 @@ const document = `<cib epoch="1" num_updates="0" admin_epoch="0"><configuration>
 var at = time.Date(2026, 3, 9, 3, 0, 0, 0, time.UTC)
 
 // talker is a node that says its secrets wherever it can.
-type talker struct{ api.Backend }
+type talker struct{ apiserver.Backend }
 
 func (talker) CIB(context.Context, bool) (api.CIBReply, error) {
 	return api.CIBReply{XML: document}, nil

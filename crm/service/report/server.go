@@ -41,7 +41,7 @@ type Question struct {
 
 // Mount adds the stream that other nodes ask for.
 func (s *Server) Mount(mux *rpc.Mux) {
-	mux.Handle(peerPath, api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
+	mux.Handle(peerPath, rpc.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
 		return s.o.Pack(ctx, q.Span, w)
 	}))
 }
@@ -49,13 +49,13 @@ func (s *Server) Mount(mux *rpc.Mux) {
 // AdminHandler answers [Ask] below AdminPrefix. It is for root only, because logs may contain secrets that no redaction knows.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+"pack", api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
+	mux.Handle("POST "+AdminPrefix+"pack", rpc.RootOnly("create a report", rpc.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, packTimeout)
 		defer cancel()
 		if q.Node == "" || q.Node == s.o.Node {
 			return s.o.Pack(ctx, q.Span, w)
 		}
-		part, err := api.OpenNode(ctx, s.o.Peers, q.Node, peerPath, q)
+		part, err := rpc.OpenNode(ctx, s.o.Peers, q.Node, peerPath, q)
 		if err != nil {
 			return err
 		}

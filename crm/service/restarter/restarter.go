@@ -13,6 +13,8 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/restart"
 	"systole/crm/exit"
+	"systole/crm/service/apiserver"
+	"systole/crm/service/proposal"
 )
 
 const (
@@ -29,7 +31,7 @@ const (
 // Restarter runs in every daemon.
 type Restarter struct {
 	CIB     func() *cib.CIB
-	Backend api.Backend
+	Backend apiserver.Backend
 	Log     *slog.Logger
 }
 
@@ -80,7 +82,7 @@ func (r Restarter) unmark(ctx context.Context, before *cib.CIB, marks []string) 
 	}
 	patch.Source, patch.Target = nil, nil // ExpectVersion guards the configuration instead
 	reply, err := r.Backend.Propose(ctx, api.Proposal{
-		Operations:    []api.CIBOperation{api.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
+		Operations:    []api.CIBOperation{proposal.OperationOf(cib.Op{Kind: cib.OpPatch, Data: patch.XML()})},
 		ExpectVersion: fmt.Sprintf("%d.%d", now.Version().AdminEpoch, now.Version().Epoch),
 		Origin:        "crm resource restart",
 	})

@@ -13,11 +13,12 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/restart"
 	"systole/crm/exit"
+	"systole/crm/service/apiserver"
 )
 
 // cluster has one resource. It needs stopTakes to become idle, and 10 ms for a commit.
 type cluster struct {
-	api.Backend
+	apiserver.Backend
 	t   *testing.T
 	mu  sync.Mutex
 	cib *cib.CIB

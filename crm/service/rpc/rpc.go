@@ -17,8 +17,9 @@ import (
 // Prefix begins the path of every route.
 const Prefix = "/rpc/cluster/"
 
-// Route is one kind of request between nodes: a POST of In as JSON, which is answered with Out or an [api.Error]. Older
-// releases use the same paths and JSON keys. If a node does not know the path, the error has the code api.CodeProtocol.
+// Route is one kind of request between nodes: a POST of In as JSON, which is answered with Out or an [api.Error]. Other
+// releases use the same paths and JSON keys, and unknown keys are ignored. If a node does not know the path, the error has the
+// code api.CodeProtocol.
 type Route[In, Out any] struct {
 	Path  string
 	Limit int64 // the largest request or answer in bytes; 0 means api.MaxBody
@@ -31,7 +32,7 @@ type Route[In, Out any] struct {
 
 // Mount makes m answer the route with f.
 func (r Route[In, Out]) Mount(m *Mux, f func(context.Context, In) (Out, error)) {
-	h := api.Endpoint(cmp.Or(r.Limit, api.MaxBody), f)
+	h := Endpoint(cmp.Or(r.Limit, api.MaxBody), f)
 	if !r.AllowNonMembers {
 		h = m.membersOnly(h)
 	}
@@ -49,7 +50,7 @@ func (r Route[In, Out]) Ask(ctx context.Context, peers *http.Client, node string
 	if r.local != nil && node == r.self {
 		return r.local(ctx, in)
 	}
-	err = api.AskNode(ctx, peers, node, r.Path, cmp.Or(r.Limit, api.MaxBody), in, &out)
+	err = AskNode(ctx, peers, node, r.Path, cmp.Or(r.Limit, api.MaxBody), in, &out)
 	return out, err
 }
 
@@ -62,7 +63,7 @@ type Reply[Out any] struct {
 
 // AskAll asks the nodes concurrently, and returns their replies in the same order. ctx must have a deadline.
 func (r Route[In, Out]) AskAll(ctx context.Context, peers *http.Client, nodes []string, in In) []Reply[Out] {
-	return api.FromAll(nodes, func(node string) Reply[Out] {
+	return FromAll(nodes, func(node string) Reply[Out] {
 		out, err := r.Ask(ctx, peers, node, in)
 		return Reply[Out]{node, out, err}
 	})
@@ -96,7 +97,7 @@ func (m *Mux) membersOnly(next http.Handler) http.Handler {
 	})
 }
 
-var refuseNonMember = api.Endpoint(1<<20, func(ctx context.Context, _ any) (any, error) {
+var refuseNonMember = Endpoint(1<<20, func(ctx context.Context, _ any) (any, error) {
 	return nil, &api.Error{Code: api.CodePrivilege, Message: "node " + Sender(ctx) + " is not in the cluster yet: start systoled there"}
 })
 

@@ -28,7 +28,7 @@ func TestNonMembersAreRefusedByDefault(t *testing.T) {
 	mux := NewMux(func(context.Context, string) bool { return false })
 	Route[string, string]{Path: "/default"}.Mount(mux, appending("!"))
 	Route[string, string]{Path: "/open", AllowNonMembers: true}.Mount(mux, appending("!"))
-	mux.Handle("/handler", api.Endpoint(api.MaxBody, appending("!")))
+	mux.Handle("/handler", Endpoint(api.MaxBody, appending("!")))
 	peers := &http.Client{Transport: network{"a": mux}}
 	for path, want := range map[string]error{
 		"/default": &api.Error{Code: api.CodePrivilege},

@@ -125,12 +125,12 @@ func (s *Server) Mount(mux *rpc.Mux) {
 // AdminHandler answers [Admin] below AdminPrefix, to root only: the daemon's group must not read secrets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+"set", api.Endpoint(api.MaxBody, s.set))
-	mux.Handle("POST "+AdminPrefix+"get", api.Endpoint(api.MaxBody, s.get))
-	mux.Handle("POST "+AdminPrefix+"here", api.Endpoint(api.MaxBody, s.here))
-	mux.Handle("POST "+AdminPrefix+"list", api.Endpoint(api.MaxBody, s.list))
-	mux.Handle("POST "+AdminPrefix+"sync", api.Endpoint(api.MaxBody, s.sync))
-	return api.RootOnly("see or change secrets", mux)
+	mux.Handle("POST "+AdminPrefix+"set", rpc.Endpoint(api.MaxBody, s.set))
+	mux.Handle("POST "+AdminPrefix+"get", rpc.Endpoint(api.MaxBody, s.get))
+	mux.Handle("POST "+AdminPrefix+"here", rpc.Endpoint(api.MaxBody, s.here))
+	mux.Handle("POST "+AdminPrefix+"list", rpc.Endpoint(api.MaxBody, s.list))
+	mux.Handle("POST "+AdminPrefix+"sync", rpc.Endpoint(api.MaxBody, s.sync))
+	return rpc.RootOnly("see or change secrets", mux)
 }
 
 // Change asks for a secret to be set or deleted.

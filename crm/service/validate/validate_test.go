@@ -120,18 +120,10 @@ func TestOtherNodes(t *testing.T) {
 	})
 }
 
-// A daemon of an older release has no such question.
-func TestOldDaemon(t *testing.T) {
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
-	c := api.NewClientDialer("old", dial(old.Listener.Addr().String()))
-	defer c.Close()
-	if _, err := Cluster(t.Context(), c, nil); !errors.Is(err, ErrOld) {
-		t.Errorf("%v, want %v", err, ErrOld)
-	}
+func TestAskingTheDaemon(t *testing.T) {
 	now := httptest.NewServer(NewServer(ServerOptions{Local: local("a", map[string]script{"X": {validate: resources.ErrConfigured}}), Members: func() []cluster.Member { return nil }}).AdminHandler())
 	defer now.Close()
-	c = api.NewClientDialer("now", dial(now.Listener.Addr().String()))
+	c := api.NewClientDialer("now", dial(now.Listener.Addr().String()))
 	defer c.Close()
 	got, err := Cluster(t.Context(), c, []Question{question(id("systole", "X"))})
 	if err != nil || len(got) != 1 || got[0].Verdict != Refused || !strings.Contains(got[0].Reason, "because of x") {

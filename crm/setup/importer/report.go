@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/clitext"
 	"systole/crm/redact"
 	"systole/resources/plaintext"
 )
@@ -269,7 +268,7 @@ func (r *Report) String() string {
 
 // Hint returns "; did you mean X?" if an unknown keyword resembles one of the known ones, and otherwise "".
 func Hint(keyword string, known []string) string {
-	if near := clitext.Nearest(keyword, known); near != "" {
+	if near := plaintext.Nearest(keyword, known); near != "" {
 		return "; did you mean " + near + "?"
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"systole/agents/check"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
+	"systole/resources/plaintext"
 )
 
 // This file prints advice on which ports to open. No template changes a firewall.
@@ -43,7 +44,7 @@ func (s Site) FirewallAdvice(c Cluster) string {
 	}
 	advice := "The firewall of each machine must admit clients on the server's ports"
 	if ports != nil {
-		advice = "The firewall of each machine must admit clients on " + JoinAnd(ports)
+		advice = "The firewall of each machine must admit clients on " + plaintext.And(ports)
 	}
 	if s.Storage.IsMirrored() {
 		advice += fmt.Sprintf(", and the other machine on %d/tcp for DRBD", s.Storage.MirrorPort())

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/setup/template/form"
+	"systole/resources/plaintext"
 )
 
 const NodesVariable = "nodes"
@@ -18,16 +19,7 @@ type Nodes struct {
 func (n Nodes) List() []string { return Without(slices.Concat(n.Both.List(), n.More), []string{""}) }
 
 // String is "a and b", or "a, b and c".
-func (n Nodes) String() string { return JoinAnd(n.List()) }
-
-// JoinAnd joins names for a message: "a, b and c".
-func JoinAnd(names []string) string {
-	last := len(names) - 1
-	if last < 1 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
-}
+func (n Nodes) String() string { return plaintext.And(n.List()) }
 
 // nodesKind parses a list of exactly count nodes, or of any length if count is 0.
 func nodesKind(count int) form.Kind[Nodes] {

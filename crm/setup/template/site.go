@@ -63,8 +63,8 @@ func (t *Template) Render(answers form.Answers, c Cluster, today string) (Site, 
 		return Site{}, err
 	}
 	s.today = today
-	s.Rendered, err = s.renderedFor(c)
-	return s, err
+	s.Rendered = s.renderedFor(c)
+	return s, nil
 }
 
 // WithDate replaces [datePlaceholder] in a configuration with the date of this run.

@@ -5,6 +5,7 @@ import (
 
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
+	"systole/resources/plaintext"
 )
 
 // This file plans --update for a site without storage or files (vip and lvs-pair), which has no active machine. The
@@ -44,13 +45,13 @@ func (u Update) withoutStorage(c Cluster) (Update, error) {
 		switch {
 		case u.Active && !c.IsMember(node):
 			return Update{}, errNotAMember(node)
-		case u.Active && !savesRecords(m):
-			return Update{}, errOfflineOrOlder(node)
+		case u.Active && m.Rendered == nil:
+			return Update{}, errOffline(node)
 		case node != c.Here && m.Answers != "" && !isCurrent(m):
 			behind = append(behind, node)
 		}
 	}
-	u.Next = JoinAnd(behind)
+	u.Next = plaintext.And(behind)
 	return u, nil
 }
 
@@ -59,9 +60,8 @@ func errNotAMember(node string) error {
 		"nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
 }
 
-func errOfflineOrOlder(node string) error {
-	return exit.Errorf(exit.Unsatisfied,
-		"%s is offline or runs an earlier release of Systole; start or upgrade it first", node)
+func errOffline(node string) error {
+	return exit.Errorf(exit.Unsatisfied, "%s is offline; start it first", node)
 }
 
 // unprepared returns the reachable machines of the site on which --apply has not run yet. It returns nil unless the template

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/service/inspect"
+	"systole/resources/plaintext"
 )
 
 // This file evaluates the trial of an unmanaged server, one that the cluster does not run (vip with service=none). The
@@ -55,7 +56,7 @@ func (f *trialReport) evaluateUnmanaged(t Trial, c Cluster, nodes []string) {
 			t.Check, list(wrong, down), remedy)
 	case isPrimary && len(passing) > 1:
 		f.refuse("the check %q passes on %s, but there can be only one primary; correct check=, or specify follow=any",
-			t.Check, JoinAnd(passing))
+			t.Check, plaintext.And(passing))
 	case !isPrimary && wrong != nil && len(passing) == 1:
 		f.refuse("the check %q passes only on %s (%s); if that is by design, specify follow=primary; otherwise %s",
 			t.Check, passing[0], list(wrong, down), remedy)

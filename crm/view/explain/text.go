@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
@@ -129,18 +128,7 @@ func (a Account) String() string {
 
 // writeWrapped writes a text wrapped at width, with a hanging indent.
 func writeWrapped(b *strings.Builder, indent, text string) {
-	line := indent
-	text = display.OneLine(text)
-	for i, word := range strings.Fields(text) {
-		switch {
-		case i == 0:
-		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width:
-			b.WriteString(line + "\n")
-			line = strings.Repeat(" ", len(indent)+2)
-		default:
-			line += " "
-		}
-		line += word
+	for _, line := range plaintext.Wrap(strings.Fields(display.OneLine(text)), width, indent, strings.Repeat(" ", len(indent)+2)) {
+		b.WriteString(line + "\n")
 	}
-	b.WriteString(line + "\n")
 }

@@ -28,7 +28,7 @@ func TestSharedCable(t *testing.T) {
 		"a second link":    {"stonith-enabled=false", pair.Exposure{}, ""},
 		"no takeover":      {"stonith-enabled=false", exposed, "allows nothing without proof"},
 		"tied to data":     {addresses + "\nprimitive app ocf:own:app\ngroup g app wan", exposed, "only with proof"},
-		"no beacons":       {addresses, deaf, "a runs an older release"},
+		"no beacons":       {addresses, deaf, "drops frames"},
 	} {
 		report := pair.Report{Node: "b", Peer: "a", State: pair.Together, Exposure: c.exposure}
 		s := status.Unpack(configured(t, threeNodes(t), site+c.config), now)

@@ -132,8 +132,7 @@ func (c *finder) findSharedCable() {
 	case pair.Tied:
 		why = "a virtual IP, or a resource that depends on one, moves only with proof"
 	case pair.NoBeacons:
-		why = "the nodes cannot compare their networks: " + r.Peer + " runs an older release, " +
-			"or the network of " + e.Kept + " drops frames of EtherType 0x88b5"
+		why = "the nodes cannot compare their networks: the network of " + e.Kept + " drops frames of EtherType 0x88b5"
 	}
 	remedy := "Open port 7737 between the nodes on the network of " + e.Kept + ", and run %s."
 	if e.Own == "" || e.Peers == "" {

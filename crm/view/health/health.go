@@ -9,7 +9,6 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"systole/crm/problem"
 	"systole/crm/status"
 	"systole/crm/view/display"
+	"systole/resources/plaintext"
 )
 
 // Facts is the input of [Find]: what one node knows about the cluster. Only Status and Now are required.
@@ -188,13 +188,10 @@ func sentences(texts ...string) string {
 // listNames returns "a, b and c". A long list is cut to "a, b, c, d, e and 3 more".
 func listNames(names []string) string {
 	const shown = 5
-	switch n := len(names); {
-	case n > shown+1:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), n-shown)
-	case n > 1:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	if len(names) > shown+1 {
+		return plaintext.Some(names, shown)
 	}
-	return cmp.Or(names...)
+	return plaintext.And(names)
 }
 
 func soleName(names []string) string {

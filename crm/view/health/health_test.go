@@ -31,7 +31,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it; settle-later does so after a minute
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0,
-//	                         forget a (its history), unproven a, outdated a (its release)
+//	                         forget a (its history), unproven a
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
 //	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)] [answering=(a,b)] [c-serves=(web,ip)]
 //	     [ago=AGE-OF-DEPARTURE] [reason=TEXT] [year-earlier]
@@ -170,10 +170,6 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 	case "unproven":
 		lost := command.NodeUpdate{Node: value, Standing: command.Standing{Expected: true, Unproven: true}}
 		return edited(t, root, lost.Entries(command.Entry{})...)
-	case "outdated":
-		online := command.Standing{Online: true, Expected: true}
-		joined := command.NodeUpdate{Node: value, Standing: online, Incarnation: 1}
-		return edited(t, root, joined.Entries(command.Entry{})...)
 	case "pending":
 		op, progress, _ := strings.Cut(value, " ")
 		return reported(t, root, op+"=193 "+progress, resources.StatusPending)

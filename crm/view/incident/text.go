@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"systole/crm/problem"
 	"systole/crm/view/display"
+	"systole/resources/plaintext"
 )
 
 // This file formats an incident for terminals and mails: the effect, the cause, the machine, and the command to run.
@@ -116,16 +116,7 @@ func (l Layout) Wrap(indent, text string) string {
 	if l.Width == 0 {
 		return indent + text + "\n"
 	}
-	var lines []string
-	room := l.Width - len(indent)
-	for _, word := range words(text, room) {
-		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= room {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return indent + strings.Join(lines, "\n"+indent) + "\n"
+	return strings.Join(plaintext.Wrap(words(text, l.Width-len(indent)), l.Width, indent, indent), "\n") + "\n"
 }
 
 // Fit wraps the lines of a list or table that are too wide, and indents their continuations. A row of a table is broken

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/mysql"
+	"systole/agents/mysql/notetest"
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
 	"systole/integration/lab/labcluster"
@@ -157,21 +157,16 @@ func (s *site) redundant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes := map[string]mysql.Note{}
+	notes := map[string]string{}
 	for _, n := range s.stores {
 		out, err := s.stores[0].Run(ctx, "crm_attribute", "--node", n.Name, "--name", "db-lineage", "--query", "--quiet")
 		if err != nil {
 			return err
 		}
-		if notes[n.Name], err = mysql.ParseNote(strings.TrimSpace(out)); err != nil {
-			return err
-		}
+		notes[n.Name] = strings.TrimSpace(out)
 	}
-	_, primary, _ := mysql.Latest(notes)
-	for _, m := range primary.With {
-		if r := notes[m.Node]; r.Is(primary.Term, primary.Nonce) && r.Gen == m.Gen && r.State == mysql.StateIn {
-			return nil
-		}
+	if caughtUp, err := notetest.HasCaughtUp(notes); caughtUp || err != nil {
+		return err
 	}
 	return fmt.Errorf("the second database has not caught up: %v", notes)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"systole/integration/lab"
@@ -36,10 +35,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 
 	s.must(c.ShareProcessor(standby)) // with half a processor, a daemon that has just reloaded misses its lease
 	upgrade := s.suffer(fault{harm: func() {
+		s.reloadOntoLastRelease(c, standby, active)
 		for _, n := range []*lab.Node{c, standby, active} {
-			if strings.Contains(s.run(c, "crm health || true"), update) {
-				t.Errorf("health asks for the update before %s is upgraded", n)
-			}
 			s.run(n, "dpkg -i systole_*.deb")
 			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled")
 			s.until(n, "crm_resource --wait")

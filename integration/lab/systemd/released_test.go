@@ -10,7 +10,7 @@ import (
 	releases "systole/integration/namespaces/nscluster"
 )
 
-// TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a still runs that release.
+// TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a still runs the last release.
 func TestServiceOfEarlierRelease(t *testing.T) {
 	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
 	s := newSite(t, "a", "b")
@@ -35,22 +35,28 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 	run(t, a, getCount+"; crm resource meta counter set resource-stickiness 555")
 	configured := run(t, a, "crm configure show")
 
+	t.Log("the package is refused until the daemon is of the last release")
+	prints(b, "! dpkg -i /root/build/*.deb", "nothing was installed: this node runs Systole 1.2.0, which is too old")
+	prints(b, "systoled --version", "1.2.0")
+	s.installRelease(t, releases.LastRelease)
+	s.everywhere(t, "systemctl reload systoled")
+
 	t.Log("b is upgraded, and only sets its old copy aside")
 	run(t, b, "dpkg -i /root/build/*.deb")
 	until(t, b, "cmp /proc/$(systemctl show -P MainPID systoled)/exe /usr/sbin/systoled; crm health")
-	prints(b, update+"; ls -d /var/lib/counter.before-counter", "Next, on a: upgrade Systole")
+	prints(b, update+"; ls -d /var/lib/counter.before-counter", "counter.before-counter")
 	prints(b, apply, "nothing changed")
 	prints(b, "crm configure show", configured)
 
 	t.Log("each release follows a change of the other")
 	run(t, a, "echo first >/etc/counter/note; "+update+" dirs=/var/lib/counter,/etc/counter")
-	prints(b, update, "Next, on a: upgrade Systole")
+	prints(b, update, "Next, on a")
 	run(t, b, "crm -w resource move counter b; crm -w resource clear counter; echo second >>/etc/counter/note")
 	prints(b, update+" check=/health; crm configure show counter-unit-counter", `check="/health"`)
 	prints(a, update, "up to date")
 	prints(b, "crm configure show counter", "resource-stickiness=555")
 	until(t, b, "crm health --check")
-	prints(b, "crm cluster drill --yes counter", "not tested: a runs an earlier release")
+	run(t, b, "crm cluster drill --yes counter")
 
 	t.Log("back to one machine")
 	run(t, b, getCount)
@@ -63,12 +69,17 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 // formWithRelease forms a pair that has today's package, but the daemon and the shell of an earlier commit.
 func (s *site) formWithRelease(t *testing.T, commit string) {
 	a, b := s.machines[0], s.machines[1]
+	s.everywhere(t, "systemctl disable --now postgresql || true; dpkg -i /root/build/*.deb\n"+slowMachines)
+	s.installRelease(t, commit)
+	run(t, b, "crm cluster join a --start <<< "+labcluster.Token(run(t, a, "crm cluster init --start")))
+	until(t, a, "crm status | grep -c 'Pair: together'")
+}
+
+// installRelease puts the daemon and the shell of an earlier commit on all machines.
+func (s *site) installRelease(t *testing.T, commit string) {
 	old, err := releases.Released(commit)
 	must(t, err)
-	s.everywhere(t, "systemctl disable --now postgresql; dpkg -i /root/build/*.deb\n"+slowMachines)
 	for _, m := range s.machines {
 		must(t, exec.Command("install", "-t", m.root+"/usr/sbin", old+"/crm", old+"/systoled").Run())
 	}
-	run(t, b, "crm cluster join a --start <<< "+labcluster.Token(run(t, a, "crm cluster init --start")))
-	until(t, a, "crm status | grep -c 'Pair: together'")
 }

@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 		_, _ = releases.Released(releases.Release120)
 		_, _ = releases.Released(releases.Release140)
 	}
+	for _, commit := range strings.Fields(os.Getenv(saveVariable)) {
+		_, _ = releases.Released(commit)
+	}
 	if !benchmarking() {
 		lab.Main(m)
 	}

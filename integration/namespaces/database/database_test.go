@@ -26,9 +26,7 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
-	for _, release := range []string{nscluster.Release110, nscluster.Release140} {
-		_, _ = nscluster.Released(release) // it must be built outside the lab; the test that needs it reports a failure
-	}
+	_, _ = nscluster.Released(nscluster.LastRelease) // it must be built outside the lab; the test that needs it reports a failure
 	nscluster.Main(m)
 }
 
@@ -147,7 +145,7 @@ func (s *site) peakMemory(n *netlab.Node) int {
 // Each release is once the primary of the other, and the upgrade restarts no server.
 func TestRollingUpgrade(t *testing.T) {
 	needs(t)
-	released, err := nscluster.Released(nscluster.Release110)
+	released, err := nscluster.Released(nscluster.LastRelease)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +175,6 @@ func TestRollingUpgrade(t *testing.T) {
 		s.sh(s.a, "kill -STOP $(cat /run/mysqld/mysqld.pid); sleep 9; kill -CONT $(cat /run/mysqld/mysqld.pid)")
 		s.protected(s.a)
 	})
-	before = servers() // that release restarts a server after five silent seconds
 	s.switchTo(s.a)
 	upgrade(s.a)
 	s.switchTo(s.b)

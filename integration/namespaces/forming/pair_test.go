@@ -116,32 +116,3 @@ func TestPairBesideARemovedNode(t *testing.T) {
 	l.pair(b, "alone without proof")
 	l.servedBy(b)
 }
-
-// Two nodes of an earlier release refuse a reload. After a restart in maintenance they are a pair, and the page has never stopped.
-func TestUpgradeMakesAPair(t *testing.T) {
-	if os.Getenv(upgradeEnv) != "1" {
-		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
-	}
-	old, err := nscluster.Released(withoutPairs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
-	x, y := l.servePair("")
-	since := time.Now()
-	l.crm(x, "-w", "maintenance", "on")
-	time.Sleep(unhurried) // both nodes must have promised to keep their resources
-	for _, n := range []*netlab.Node{y, x} {
-		l.must(l.c.Install(n, nscluster.Bin()))
-		l.end(n)
-		l.must(l.c.StartDaemon(n))
-		l.await(n, "both are online", func(s status) bool { return s.Quorum && s.online() == "a b" })
-	}
-	l.crm(x, "-w", "maintenance", "off")
-	l.pair(x, "together")
-	if outage := l.c.Client.Outage(since); outage >= unhurried {
-		t.Errorf("an outage of %v\n%s", outage, l.logs())
-	}
-	l.end(x)
-	l.servedBy(y)
-}

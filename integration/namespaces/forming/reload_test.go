@@ -1,6 +1,7 @@
 package forming
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,9 +55,9 @@ func (l *life) aloneAtOnce(n *netlab.Node) {
 	}
 }
 
-func (l *life) must(err error) {
+func (l *life) must(errs ...error) {
 	l.Helper()
-	if err != nil {
+	if err := errors.Join(errs...); err != nil {
 		l.Fatalf("%v\n%s", err, l.logs())
 	}
 }

@@ -2,7 +2,6 @@ package forming
 
 import (
 	"context"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -14,19 +13,7 @@ import (
 // A pair is upgraded one machine after the other, while clients ask for the page and the configuration is changed. In between, each
 // machine loses its power while it serves, so that each release takes over from the other and takes it in again.
 func TestRollingUpgradeOfAPair(t *testing.T) {
-	if os.Getenv(upgradeEnv) != "1" {
-		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
-	}
-	for _, commit := range nscluster.TestedSince(nscluster.Release100) { // the first with pairs
-		t.Run(commit, func(t *testing.T) { rollPair(t, commit) })
-	}
-}
-
-func rollPair(t *testing.T, commit string) {
-	old, err := nscluster.Released(commit)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := released(t, nscluster.LastRelease)
 	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
 	first, second := l.servePair("property two-node-takeover=addresses\n")
 	l.bothTogether()
@@ -42,6 +29,7 @@ func rollPair(t *testing.T, commit string) {
 	l.runs(second, old)
 	l.reloadUnnoticed(second, nscluster.Bin())
 	l.reloadUnnoticed(first, old)
+	l.reloadUnnoticed(second, old)
 
 	stop()
 	acknowledged := <-written

@@ -8,19 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"
-)
-
-const (
-	// withoutReload is the release that lacks "systoled --reload"; its unit sends SIGHUP.
-	withoutReload = "fe024cc"
-	// withoutPairs is the last release in which two machines are not a pair.
-	withoutPairs = "0d195e4"
 )
 
 // upgradeEnv switches the upgrade test on.
@@ -35,7 +27,7 @@ func buildReleases() error {
 		return nil
 	}
 	nscluster.Required = true
-	for _, commit := range nscluster.Tested() {
+	for _, commit := range []string{nscluster.LastRelease, nscluster.TooOld} {
 		if _, err := nscluster.Released(commit); err != nil {
 			return err
 		}
@@ -45,36 +37,80 @@ func buildReleases() error {
 
 // All nodes are upgraded at the same moment, and then go back one after the other, while clients ask for the page and the
 // configuration is changed. No node may be lost, the page must stay where it is, and no acknowledged change may be missing.
-func TestAllAtOnce(t *testing.T) {
+func TestUpgradeAllAtOnce(t *testing.T) {
+	old := released(t, nscluster.LastRelease)
+	l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
+	l.servePage()
+	l.underLoad("the upgrade", nscluster.Bin(), func() {
+		var all sync.WaitGroup
+		for _, n := range l.c.Nodes {
+			all.Go(func() {
+				if err := l.c.Upgrade(t.Context(), n, nscluster.Bin()); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+	})
+	l.underLoad("going back", old, func() {
+		for _, n := range l.c.Nodes {
+			l.must(l.c.Upgrade(t.Context(), n, old))
+		}
+	})
+}
+
+// One node of three is upgraded, and then two. Each time, the serving node loses its power under load. Then all go back.
+func TestUpgradeOfThreeWithPowerCuts(t *testing.T) {
+	old := released(t, nscluster.LastRelease)
+	l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
+	l.servePage()
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	written := make(chan []string, 1)
+	go func() { written <- l.write(writing) }()
+
+	a, b, c := l.c.Nodes[0], l.c.Nodes[1], l.c.Nodes[2]
+	for _, step := range []struct{ upgraded, dead *netlab.Node }{{a, a}, {b, c}} { // a node of each release dies
+		l.must(l.c.Upgrade(t.Context(), step.upgraded, nscluster.Bin()))
+		l.serveFrom(step.dead)
+		since := time.Now()
+		step.dead.PowerCut()
+		if !l.c.Client.Await(t.Context(), since, waitTimeout, func(body string) bool { return strings.TrimSpace(body) != step.dead.Name }) {
+			t.Fatalf("no node has taken over from %s\n%s", step.dead.Name, l.logs())
+		}
+		t.Logf("the power cut of %s: an outage of %v", step.dead.Name, l.c.Client.Outage(since))
+		l.must(l.c.Boot(step.dead), l.c.AwaitOnline(t.Context()))
+	}
+	l.must(l.c.Upgrade(t.Context(), c, nscluster.Bin()))
+	stop()
+	acknowledged := <-written
+	l.underLoad("going back", old, func() {
+		for _, n := range l.c.Nodes {
+			l.must(l.c.Upgrade(t.Context(), n, old))
+		}
+	})
+	for _, n := range l.c.Nodes {
+		l.hasAttributes(n, acknowledged)
+	}
+}
+
+// serveFrom has a node serve the page, wherever that is now.
+func (l *life) serveFrom(n *netlab.Node) {
+	l.crm(n, "-w", "configure", "location", "wanted", nscluster.Group, "inf:", n.Name)
+	l.crm(n, "-w", "configure", "delete", "wanted")
+	l.servedBy(n)
+}
+
+// released returns the directory with the programs of a release, or skips the test.
+func released(t *testing.T, commit string) string {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	for _, commit := range nscluster.Tested() {
-		t.Run(commit, func(t *testing.T) {
-			old, err := nscluster.Released(commit)
-			if err != nil {
-				t.Fatal(err)
-			}
-			l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
-			l.servePage()
-			l.underLoad("the upgrade", nscluster.Bin(), func() {
-				var all sync.WaitGroup
-				for _, n := range l.c.Nodes {
-					all.Go(func() {
-						if err := l.c.Upgrade(t.Context(), n, nscluster.Bin()); err != nil {
-							t.Error(err)
-						}
-					})
-				}
-				all.Wait()
-			})
-			l.underLoad("going back", old, func() {
-				for _, n := range l.c.Nodes {
-					l.goBack(n, old, commit != withoutReload)
-				}
-			})
-		})
+	bin, err := nscluster.Released(commit)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return bin
 }
 
 // servePage starts the page. The web server's directory is a secret, so that it starts only where that is known.
@@ -87,20 +123,6 @@ func (l *life) servePage() {
 	if !l.c.Client.Await(l.Context(), time.Now(), waitTimeout, func(string) bool { return true }) {
 		l.Fatalf("the page is not served\n%s", l.logs())
 	}
-}
-
-// goBack installs an earlier release on a node, and reloads as that one's unit does.
-func (l *life) goBack(n *netlab.Node, old string, reloads bool) {
-	if reloads {
-		l.must(l.c.Upgrade(l.Context(), n, old))
-		return
-	}
-	since := time.Now()
-	l.must(l.c.Install(n, old))
-	l.must(l.c.SignalDaemon(n, syscall.SIGHUP))
-	l.await(n, "the earlier release runs", func(s status) bool {
-		return s.Quorum && s.online() == "a b c" && l.c.CountSince(since, "node started")[0] > 0
-	})
 }
 
 // underLoad checks that clients and administrators lose nothing while change puts the programs of bin in place.
@@ -123,8 +145,7 @@ func (l *life) underLoad(what, bin string, change func()) {
 	if after.Body != before.Body || outage >= unhurried {
 		l.Errorf("%s: served by %s after %s, with an outage of %v", what, after.Body, before.Body, outage)
 	}
-	harm := []string{"node lost", "resource stopped", "stopping resources without", "lost its copy of the secrets",
-		"stopping by policy", "secrets lost on this node"} // the same two, in the words of earlier releases
+	harm := []string{"node lost", "resource stopped", "stopping resources without", "lost its copy of the secrets"}
 	for i, count := range l.c.CountSince(since, harm...) {
 		if count > 0 {
 			l.Errorf("%s: %d times %q", what, count, harm[i])

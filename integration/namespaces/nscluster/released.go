@@ -5,31 +5,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 )
 
-// The commits of the numbered releases.
+// The commits of the releases that tests run.
 const (
 	Release100 = "f9698dc9"
 	Release110 = "6f01983f"
 	Release120 = "ecd31c2f"
 	Release130 = "42957be9"
 	Release140 = "d7d975ca"
+
+	LastRelease = Release140 // it may run beside this code
+	TooOld      = Release130 // the newest release that may not
 )
-
-// Releases are the commits that people run, oldest first.
-var Releases = []string{"fe024cc", "0d195e4", Release100, Release110, Release120, Release130, Release140}
-
-// Tested returns the releases that the tests compare with: all, or only the latest with SYSTOLE_RELEASES=latest.
-func Tested() []string { return TestedSince(Releases[0]) }
-
-// TestedSince is [Tested] without the releases before one.
-func TestedSince(commit string) []string {
-	if os.Getenv("SYSTOLE_RELEASES") == "latest" {
-		return Releases[len(Releases)-1:]
-	}
-	return Releases[slices.Index(Releases, commit):]
-}
 
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
 // them in the user's cache. The first call must come outside the lab, where Go's module cache is.
@@ -46,29 +34,29 @@ func Released(commit string) (string, error) {
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
 	}
-	source, err := os.MkdirTemp(cache, "building")
+	tree, err := os.MkdirTemp(cache, "building")
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(source)
-	if err := Source(commit, source); err != nil {
+	defer os.RemoveAll(tree)
+	if err := source(commit, tree); err != nil {
 		return "", err
 	}
 	build := exec.Command("go", "build", "-mod=mod", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", "built/", "./cmd/systoled", "./cmd/crm")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir, build.Env = tree, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
 	}
-	if err := os.Rename(filepath.Join(source, "built"), bin); err != nil && !os.IsExist(err) { // another test may have been faster
+	if err := os.Rename(filepath.Join(tree, "built"), bin); err != nil && !os.IsExist(err) { // another test may have been faster
 		return "", err
 	}
 	return bin, nil
 }
 
-// Source puts the source of an earlier commit into a directory. It must be built with -mod=mod.
+// source puts the source of an earlier commit into a directory. It must be built with -mod=mod.
 //
 // It gets today's versions of raft and memberlist, because raft v1.8.0, which the releases up to 1.0.0 name, is not approved for use.
-func Source(commit, dir string) error {
+func source(commit, dir string) error {
 	extract := exec.Command("sh", "-ec", `
 		libraries=$(go list -m -f '-require={{.Path}}@{{.Version}}' github.com/hashicorp/raft github.com/hashicorp/memberlist github.com/hashicorp/go-metrics)
 		git -C "$(git rev-parse --show-toplevel)" archive -o "$2/source.tar" "$1"

@@ -52,15 +52,8 @@ func (c *Cluster) Upgrade(ctx context.Context, n *netlab.Node, from string) erro
 // Reload does the same as "systemctl reload systoled".
 func (c *Cluster) Reload(ctx context.Context, n *netlab.Node) error {
 	pid := strconv.Itoa(c.DaemonPID(n))
-	if _, err := c.Tool(ctx, n, "systoled", "--reload", pid); err != nil {
-		return err
-	}
-	if _, err := n.Run(ctx, nil, "sh", "-c", "kill -0 "+pid); err == nil {
-		return nil // the daemon has replaced its program itself
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.StartDaemon(n) // as systemd does with Restart=always
+	_, err := c.Tool(ctx, n, "systoled", "--reload", pid)
+	return err
 }
 
 // DaemonPID returns the process id of a node's systoled, as that node sees it.

@@ -30,7 +30,7 @@ func TestIdleCost(t *testing.T) {
 	}
 	earlier := programs(t, func(dir string) (err error) {
 		if from == "release" {
-			if from, err = nscluster.Released(nscluster.Releases[len(nscluster.Releases)-1]); err != nil {
+			if from, err = nscluster.Released(nscluster.LastRelease); err != nil {
 				return err
 			}
 		}

@@ -14,10 +14,8 @@ import (
 
 func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_UPGRADE") != "" {
-		for _, commit := range nscluster.TestedSince(nscluster.Release100) {
-			if _, err := nscluster.Released(commit); err != nil {
-				log.Fatal(err)
-			}
+		if _, err := nscluster.Released(nscluster.LastRelease); err != nil {
+			log.Fatal(err)
 		}
 	}
 	nscluster.Main(m)
@@ -199,12 +197,12 @@ func TestValidationThatHangs(t *testing.T) {
 	p.within(2*time.Minute, "a", "health --check", healthy)
 }
 
-// halfUpgraded returns a pair whose serving node a has an earlier release.
-func halfUpgraded(t *testing.T, release string) pair {
+// halfUpgraded returns a pair whose serving node a has the last release.
+func halfUpgraded(t *testing.T) pair {
 	if os.Getenv("SYSTOLE_UPGRADE") == "" {
 		t.Skip("it builds an earlier release: make upgrade runs it")
 	}
-	old, err := nscluster.Released(release)
+	old, err := nscluster.Released(nscluster.LastRelease)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,25 +213,11 @@ func halfUpgraded(t *testing.T, release string) pair {
 
 // Each release asks the other to check, compare and copy.
 func TestChecksAcrossReleases(t *testing.T) {
-	for _, release := range nscluster.TestedSince(nscluster.Release110) {
-		t.Run(release, func(t *testing.T) {
-			p := halfUpgraded(t, release)
-			for _, node := range []string{"a", "b"} {
-				p.within(time.Minute, node, "health --check", healthy)
-				p.sh("b", spoil)
-				p.says(node, "health --check", "b is not ready to take over site (web)", "/run/etc/sites/blog (only on b)")
-				p.says(node, "cluster copy --yes --from a --to b", "Copied from a to b")
-			}
-		})
+	p := halfUpgraded(t)
+	for _, node := range []string{"a", "b"} {
+		p.within(time.Minute, node, "health --check", healthy)
+		p.sh("b", spoil)
+		p.says(node, "health --check", "b is not ready to take over site (web)", "/run/etc/sites/blog (only on b)")
+		p.says(node, "cluster copy --yes --from a --to b", "Copied from a to b")
 	}
-}
-
-// Release 1.0.0 has no checks.
-func TestBesideOlderRelease(t *testing.T) {
-	p := halfUpgraded(t, nscluster.Release100)
-	p.within(time.Minute, "b", "health --check", "UNKNOWN: The standby checks did not finish", "node a: ", "the files of site on b", "older release")
-	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
-	p.sh("b", spoil)
-	p.says("b", "health --check", "b is not ready to take over site (web)")
-	p.within(time.Minute, "a", "health", "b is not ready to take over site (web)")
 }

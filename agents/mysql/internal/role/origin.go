@@ -53,7 +53,7 @@ func (o *Operation) checkOrigin(
 	if err != nil && !session.IsMissing(err) {
 		return err
 	}
-	// A primary of Systole 1.1.0 or earlier has neither the row nor the attribute. It cannot seed, so an empty replica is accepted.
+	// A primary that Systole 1.1.0 or earlier has set up may have neither the row nor the attribute. Then an empty replica is accepted.
 	mayHaveOlderData := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true"
 	var digest string
 	if len(origin) > 0 {

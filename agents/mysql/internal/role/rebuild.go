@@ -51,7 +51,7 @@ func (o *Operation) needsRebuild(why error) error {
 	return ocferr.WithAdvice(resources.AdviceRebuild, ocferr.Errorf(resources.ErrPerm, "%w; %s", why, o.rebuildAdvice()))
 }
 
-// rebuildAdvice returns the advice to rebuild. Nodes of release 1.2 or earlier search the text for the quoted command.
+// rebuildAdvice returns the advice to rebuild.
 func (o *Operation) rebuildAdvice() string {
 	return fmt.Sprintf(`replace its data with "crm database rebuild %s %s"`, o.attrs.Resource(), o.op.Node)
 }

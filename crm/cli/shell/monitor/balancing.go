@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/api"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"
 )
 
@@ -18,7 +18,7 @@ import (
 
 // directorState is the latest known state of the directors on all nodes.
 type directorState struct {
-	nodes    []api.NodeDirectors
+	nodes    []directorstate.Node
 	missing  string    // why nodes is incomplete, or ""
 	polledAt time.Time // when the last poll began
 	waiting  bool      // a poll is in flight

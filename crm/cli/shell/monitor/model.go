@@ -16,6 +16,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/problem"
 	"systole/crm/service/lvs"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"
 )
 
@@ -86,7 +87,7 @@ type (
 	}
 	// DirectorsPolled is a poll of the LVS directors. Why explains an incomplete result; Nodes is nil if the poll failed.
 	DirectorsPolled struct {
-		Nodes []api.NodeDirectors
+		Nodes []directorstate.Node
 		Why   string
 	}
 	// Tick advances the clock.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/consensus/wake"
+	"systole/crm/service/lvs/directorstate"
 )
 
 // Cluster is the I/O that the screen needs. The shell implements it with the daemon's API.
@@ -15,7 +15,7 @@ type Cluster struct {
 	// Watch calls back after every change, until the connection breaks.
 	Watch func(ctx context.Context, changed func()) error
 	// Directors polls the LVS directors of all nodes; missing explains an incomplete result. A lost node makes it slow.
-	Directors func(context.Context) (nodes []api.NodeDirectors, missing string)
+	Directors func(context.Context) (nodes []directorstate.Node, missing string)
 	// Command runs crm, and returns its output.
 	Command func(ctx context.Context, args []string) (string, error)
 	// Events returns the latest events as text, newest first.

@@ -17,6 +17,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/problem"
 	"systole/crm/service/lvs"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
@@ -81,14 +82,14 @@ var play = map[string]func(*Snapshot){
 
 // directorReplies holds the replies of directors; any text may be somebody's.
 var directorReplies = map[string]DirectorsPolled{
-	"two": {Nodes: []api.NodeDirectors{
+	"two": {Nodes: []directorstate.Node{
 		{Node: "beta", Directors: []control.Status{{Resource: "lvs", Role: control.Standby, Services: []director.Virtual{{Servers: []director.Server{{State: director.StateDown}}}}}}},
 		{Node: "alpha", Directors: []control.Status{{Resource: "lvs", Role: control.Active, Services: []director.Virtual{{
 			Service: "tcp 192.0.2.10:80", Scheduler: "wrr", Quorum: true, Alive: 10, Needed: 1,
 			Servers: []director.Server{
 				{Server: "10.0.0.11:80", Node: "web-1", State: director.StateUp, Weight: 10, Configured: 10, InTable: true, Active: 7},
 				{Server: "10.0.0.12:80", Node: "web-2", State: director.StateDown, Configured: 10, Reason: "answers 500\x1b[2J"},
-			}}}}}, Silent: []api.SilentDirector{{Resource: "old", Why: "its process does not run"}}},
+			}}}}}, Silent: []directorstate.SilentDirector{{Resource: "old", Why: "its process does not run"}}},
 		{Node: "box-1", Error: "it does not answer"}, {Node: "delta", Error: "another release"},
 	}},
 	"nothing": {Why: "the directors were not asked: no permission"},

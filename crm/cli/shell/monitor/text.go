@@ -4,7 +4,9 @@ import (
 	"strings"
 
 	"github.com/clipperhouse/displaywidth"
+
 	"systole/crm/view/display"
+	"systole/resources/plaintext"
 )
 
 // Style is the emphasis of a text. It never carries meaning alone, because a terminal may have no colours.
@@ -82,18 +84,14 @@ func wrap(text string, width int) []string {
 		return []string{text}
 	}
 	start := len(text) - len(strings.TrimLeft(text, " *"))
-	indent := strings.Repeat(" ", min(start+2, width/2))
-	var lines []string
-	current := text[:start]
-	for word := range strings.SplitAfterSeq(text[start:], " ") {
-		if displaywidth.String(strings.TrimRight(current+word, " ")) > width && strings.TrimLeft(current, " *") != "" {
-			lines, current = append(lines, strings.TrimRight(current, " ")), indent
+	lead, indent := text[:min(start, width/2)], strings.Repeat(" ", min(start+2, width/2))
+	var words []string
+	for word := range strings.SplitSeq(strings.TrimRight(text[start:], " "), " ") {
+		for displaywidth.String(word) > width-len(indent) { // a word that is wider than the screen
+			head := displaywidth.TruncateString(word, width-len(indent), "")
+			words, word = append(words, head), strings.TrimPrefix(word, head)
 		}
-		current += word
-		for displaywidth.String(strings.TrimRight(current, " ")) > width { // a word wider than the screen
-			head := displaywidth.TruncateString(current, width, "")
-			lines, current = append(lines, head), indent+strings.TrimPrefix(current, head)
-		}
+		words = append(words, word)
 	}
-	return append(lines, strings.TrimRight(current, " "))
+	return plaintext.Wrap(words, width, lead, indent)
 }

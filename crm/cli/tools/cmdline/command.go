@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/resources/plaintext"
+
 	"github.com/spf13/pflag"
 )
 
@@ -70,8 +72,5 @@ func listed(commands []Command) string {
 	for _, c := range commands {
 		names = append(names, "--"+c.Name)
 	}
-	if last := len(names) - 1; last > 0 {
-		return strings.Join(names[:last], ", ") + " and " + names[last]
-	}
-	return strings.Join(names, "")
+	return plaintext.And(names)
 }

@@ -19,6 +19,7 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/options"
+	"systole/crm/service/failover"
 	"systole/crm/status"
 	"systole/crm/view/display"
 )
@@ -160,7 +161,7 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 		m.daemon.addHeading(v, st)
 		v.Lags = display.Lags(v.Status)
 		if client, err := m.source.Client(); err == nil {
-			v.Failover = display.Folded(client.FailoverSummary(ctx, st))
+			v.Failover = display.Folded(failover.Summary(ctx, client, st))
 		}
 	}
 	return v, nil

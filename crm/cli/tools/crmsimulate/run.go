@@ -199,12 +199,6 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 
 // parse reads and parses the CIB from --xml-file, or from standard input.
 func (r *request) parse(stdio *cli.IO) (*cib.Element, error) {
-	if st, err := os.Stat(r.file); err == nil {
-		setMemoryLimit(st.Size())
-		if root := source.ParsePlain(r.file); root != nil {
-			return root, nil
-		}
-	}
 	var doc []byte
 	var err error
 	if r.file == "-" {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"systole/agents/ipvs/control"
-	"systole/crm/api"
 	"systole/crm/service/cluster"
 	"systole/crm/service/rpc/rpctest"
 )
@@ -89,7 +88,7 @@ func TestAllNodesAreAsked(t *testing.T) {
 			t.Errorf("%d: %+v, want %+v", i, n, want)
 		}
 	}
-	if s := all[2].Silent; len(s) != 1 || s[0] != (api.SilentDirector{Resource: "odd", Why: "it is confused"}) {
+	if s := all[2].Silent; len(s) != 1 || s[0] != (SilentDirector{Resource: "odd", Why: "it is confused"}) {
 		t.Errorf("a director that refuses: %+v", s)
 	}
 }

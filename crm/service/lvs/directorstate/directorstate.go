@@ -1,7 +1,7 @@
 // Package directorstate collects the status of all IPVS directors of a cluster, for crm lvs status. Each daemon queries its
 // own directors' control sockets, and one daemon queries the other nodes.
 //
-// It only reads, and crm/api checks access. A node or director that does not answer is reported after a timeout.
+// It only reads, and crm/service/apiserver checks access. A node or director that does not answer is reported after a timeout.
 package directorstate
 
 import (
@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"systole/agents/ipvs/control"
-	"systole/crm/api"
 	"systole/crm/service/cluster"
 	"systole/crm/service/rpc"
 )
@@ -29,7 +28,7 @@ const (
 )
 
 // QueryLocal returns the status of the directors on this node, whose control sockets are in dir.
-func QueryLocal(ctx context.Context, dir string) (answer api.NodeDirectors) {
+func QueryLocal(ctx context.Context, dir string) (answer Node) {
 	names := control.Resources(dir)
 	found := make([]control.Status, len(names))
 	errs := make([]error, len(names))
@@ -49,7 +48,7 @@ func QueryLocal(ctx context.Context, dir string) (answer api.NodeDirectors) {
 	answer.Directors = []control.Status{}
 	for i, name := range names {
 		if errs[i] != nil {
-			answer.Silent = append(answer.Silent, api.SilentDirector{Resource: name, Why: errs[i].Error()})
+			answer.Silent = append(answer.Silent, SilentDirector{Resource: name, Why: errs[i].Error()})
 		} else {
 			answer.Directors = append(answer.Directors, found[i])
 		}
@@ -79,7 +78,7 @@ func NewServer(o ServerOptions) *Server {
 	return &Server{o: o, localSlots: make(chan struct{}, maxConcurrent), clusterSlots: make(chan struct{}, maxConcurrent)}
 }
 
-var queryRoute = rpc.Route[struct{}, api.NodeDirectors]{Path: rpc.Prefix + "lvs/directors", Limit: maxAnswer}
+var queryRoute = rpc.Route[struct{}, Node]{Path: rpc.Prefix + "lvs/directors", Limit: maxAnswer}
 
 // Mount adds the route that other nodes ask.
 func (s *Server) Mount(mux *rpc.Mux) {
@@ -88,10 +87,10 @@ func (s *Server) Mount(mux *rpc.Mux) {
 	route.Mount(mux, s.queryLocal)
 }
 
-func (s *Server) queryLocal(ctx context.Context, _ struct{}) (api.NodeDirectors, error) {
+func (s *Server) queryLocal(ctx context.Context, _ struct{}) (Node, error) {
 	release, err := acquire(ctx, s.localSlots)
 	if err != nil {
-		return api.NodeDirectors{}, err
+		return Node{}, err
 	}
 	defer release()
 	return QueryLocal(ctx, s.o.Dir), nil
@@ -110,7 +109,7 @@ func acquire(ctx context.Context, slots chan struct{}) (release func(), err erro
 }
 
 // Everywhere queries all nodes except witnesses at once. This node is first in the result, and the others are sorted.
-func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
+func (s *Server) Everywhere(ctx context.Context) ([]Node, error) {
 	release, err := acquire(ctx, s.clusterSlots)
 	if err != nil {
 		return nil, err
@@ -125,14 +124,14 @@ func (s *Server) Everywhere(ctx context.Context) ([]api.NodeDirectors, error) {
 		}
 	}
 	slices.Sort(names[1:])
-	var all []api.NodeDirectors
+	var all []Node
 	for _, reply := range queryRoute.Local(s.o.Node, s.queryLocal).AskAll(ctx, s.o.Peers, names, struct{}{}) {
 		answer, err := reply.Answer, reply.Err
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = fmt.Errorf("timed out after %v", nodeTimeout)
 		}
 		if err != nil {
-			answer = api.NodeDirectors{Error: err.Error(), Directors: []control.Status{}}
+			answer = Node{Error: err.Error(), Directors: []control.Status{}}
 		}
 		answer.Node = reply.Node
 		all = append(all, answer)

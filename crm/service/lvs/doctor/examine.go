@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/api"
+	"systole/crm/service/rpc"
 )
 
 // Ask sends the same questions to every node. A node that does not answer is in the result, with its Error set.
@@ -36,9 +36,6 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 			continue
 		}
 		trace := traces[k]
-		if strings.Contains(trace.Error, `unknown field "follow"`) { // "follow" is the JSON key of Questions.Trace
-			trace.Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
-		}
 		n.Traced, n.Error = trace.Traced, cmp.Or(n.Error, trace.Error)
 	}
 	return Diagnose(Site{Nodes: nodes, Directors: directors}), nil
@@ -77,7 +74,7 @@ func FollowUpQuestions(nodes []Facts) Questions {
 
 // Together calls ask for all nodes concurrently, and returns their facts sorted by name.
 func Together(ctx context.Context, names []string, q Questions, ask func(ctx context.Context, node string, q Questions) (Facts, error)) []Facts {
-	all := api.FromAll(names, func(name string) Facts {
+	all := rpc.FromAll(names, func(name string) Facts {
 		f, err := ask(ctx, name, q)
 		if err != nil {
 			f = Facts{Error: err.Error()}

@@ -27,7 +27,7 @@ type Questions struct {
 	survey.Questions
 	// Connect are the virtual services to which the node makes test connections.
 	Connect []Trial `json:"connect,omitempty"`
-	// Trace is the third round of [Examine]. Releases up to 1.3.0 refuse it.
+	// Trace is the third round of [Examine].
 	Trace *TraceRequest `json:"follow,omitempty"`
 }
 

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"strings"
@@ -60,19 +59,6 @@ func TestOnlyDaemonsWithOneIDArePeers(t *testing.T) {
 		{Node: "alone", Sync: &table.Daemon{ID: 2}}, {Node: "off"}}).SyncPeers
 	if len(got) != 2 || !slices.Equal(got["a"], []string{"b"}) || !slices.Equal(got["b"], []string{"a"}) {
 		t.Errorf("got %v", got)
-	}
-}
-
-func TestDirectorOfAnEarlierReleaseIsNotChecked(t *testing.T) {
-	found, err := Examine(t.Context(), func(_ context.Context, q Questions) ([]Facts, error) {
-		nodes := healthy(table.DirectRouting).Nodes
-		for i := 0; q.Trace != nil && i < len(nodes); i++ {
-			nodes[i] = Facts{Node: nodes[i].Node, Error: `cannot read the request body: json: unknown field "follow"`}
-		}
-		return nodes, nil
-	}, nil)
-	if err != nil || len(found) != 1 || found[0].Node != "dir-1" || !strings.Contains(found[0].What, "earlier release") {
-		t.Errorf("got %v, %v", found, err)
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *Server) collectLocal(ctx context.Context, q Questions) (Facts, error) {
 // AdminHandler answers [Cluster] below AdminPrefix. Only root may ask, because collecting facts sends packets.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+"facts", api.RootOnly("survey the nodes", api.Endpoint(maxBody, s.collectAll)))
+	mux.Handle("POST "+AdminPrefix+"facts", rpc.RootOnly("survey the nodes", rpc.Endpoint(maxBody, s.collectAll)))
 	return mux
 }
 

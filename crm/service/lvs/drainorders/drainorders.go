@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"systole/agents/entrance"
-	"systole/crm/api"
 	"systole/crm/service/lvs"
 	"systole/crm/service/rpc"
 	"systole/crm/status"
@@ -47,7 +46,7 @@ func (s Server) Mount(mux *rpc.Mux) {
 func (s Server) Send(ctx context.Context, o entrance.Order) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
 	defer cancel()
-	return errors.Join(api.FromAll(s.recipients(o.Step), func(node string) error {
+	return errors.Join(rpc.FromAll(s.recipients(o.Step), func(node string) error {
 		if err := s.sendTo(ctx, node, o); err != nil {
 			return fmt.Errorf("%s on %s: %w", o.Step, node, err)
 		}

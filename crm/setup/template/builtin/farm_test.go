@@ -104,8 +104,6 @@ func TestFarmIsRefused(t *testing.T) {
 		{"share-address=192.0.2.9", "only to a farm", nil},
 		{"webs=a,c", "apt install nfs-common", func(c *Cluster) { delete(c.Machines[2].Files, "/sbin/mount.nfs") }},
 		{"webs=a,c", "usermod -u 33 www-data on c", func(c *Cluster) { c.Machines[2].Users["www-data"] = "48" }},
-		{"webs=a,c", "upgrade it first", func(c *Cluster) { c.Machines[2].Groups = nil }},
-		{"webs=a,b", "b runs a release", func(c *Cluster) { c.Outdated = []string{"b"} }},
 		{"webs=a,b", "files-nfs", func(c *Cluster) { c.NFSServer = "files-nfs" }},
 		{"webs=a,b", "resource name lvs", func(c *Cluster) { c.Resources = append(c.Resources, "lvs") }},
 		{"webs=a,b", "on the active machine first", func(c *Cluster) { c.Machines[0].Files[lamp.SubstituteMarker] = inspect.File{} }},

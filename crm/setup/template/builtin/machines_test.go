@@ -164,9 +164,6 @@ func (w *world) snapshot(here string, q inspect.Questions) Cluster {
 	for _, h := range w.machines {
 		c.Machines = append(c.Machines, h.answer(q))
 		c.Addresses[h.Node] = h.Nets[0].Address.Addr()
-		if h.Rendered == nil {
-			c.Outdated = append(c.Outdated, h.Node)
-		}
 	}
 	return Configured(c, w.root(), effective.Read(w.root(), time.Time{}))
 }
@@ -397,8 +394,6 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.Disks[1].ReadsAsZeros = false
 	case "shrinks":
 		h.Disks[1].Size /= 2
-	case "runs":
-		h.Rendered = map[string]*string{"today's": new("")}[arg]
 	case "fails":
 		h.Error = "it does not answer"
 	default:

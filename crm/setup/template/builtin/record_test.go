@@ -94,18 +94,6 @@ func TestReplacementTakesTheRecordOfItsPeer(t *testing.T) {
 	s.fileHas("b", mirrorFile, "c-min-rate 8M", "disk /dev/vdb;")
 }
 
-func TestStandbyThatFollowsAnOlderRelease(t *testing.T) {
-	s := newStory(t, "a runs 1.2.0", "b runs 1.2.0", "a: "+usualLamp+" --apply", "b: lamp-pair --apply", "b runs today's")
-	s.has("the standby's answer", s.succeeds("b: lamp-pair --update"), `next: "a"`, "upgraded first")
-	s.fileHas("b", apacheFile, loggingRule)
-
-	// The configuration has changed since that release, and b remembers it only once the cluster has it.
-	s.has("the active machine's answer", s.succeeds("a runs today's", "a: lamp-pair --update"), `next: "b"`)
-	s.fileHas("a", apacheFile, loggingRule)
-	s.succeeds("b: lamp-pair --update")
-	s.isUpToDate("lamp-pair --update")
-}
-
 // A standby merges no configuration, so it must not remember one that the cluster has yet to get.
 func TestStandbyRemembersTheConfigurationOfItsPeer(t *testing.T) {
 	s := newStory(t, "a: "+usualLamp+" --apply", "b: lamp-pair --apply")
@@ -114,19 +102,6 @@ func TestStandbyRemembersTheConfigurationOfItsPeer(t *testing.T) {
 	s.has("the standby's answer", s.succeeds("b: lamp-pair --update"), `next: "a"`)
 	s.succeeds("b takes over", "b: lamp-pair --update")
 	s.has("the configuration", s.shown(), "migration-threshold=3")
-}
-
-func TestNewSiteBesideAnOlderReleaseGetsItsTexts(t *testing.T) {
-	s := newStory(t, "b runs 1.2.0", "a: "+usualLamp+" --apply", "b: lamp-pair --apply")
-	if strings.Contains(s.machine("a").texts[apacheFile], loggingRule) {
-		t.Error("release 1.2.0 would want to write that file again, and never load the site")
-	}
-	s.succeeds("a edits " + apacheFile + " 64M 1G")
-	s.has("the answer", s.succeeds("a: lamp-pair --update"), `next: "b"`, "upgraded first")
-	s.fileHas("a", apacheFile, loggingRule, "1G")
-	s.succeeds("b runs today's", "b: lamp-pair --update")
-	s.fileHas("b", apacheFile, loggingRule)
-	s.isUpToDate("lamp-pair --update")
 }
 
 func TestRecordCountsOnlyWithItsAnswers(t *testing.T) {

@@ -149,7 +149,6 @@ func TestServiceRefusals(t *testing.T) {
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Groups["postgres"] = "111" }, "GID 110 on a but 111 on b"},
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Users) }, "useradd -g postgres -u 105 postgres"},
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "b has no systemd unit " + pgUnit},
-		{"", func(_ *Cluster, b *inspect.Machine) { b.Sites = nil }, "b runs an earlier release"},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Dirs[pgData] = inspect.Dir{Blocker: "is a mount point"} }, "on b is a mount point"},
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Mounts = map[string]string{pgData + "/15": "fs"} }, "the resource fs mounts"},
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Units = map[string]template.UnitResource{pgUnit: {ID: "old"}} }, "as the resource old"},

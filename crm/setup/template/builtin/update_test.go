@@ -153,8 +153,8 @@ func TestOrderOfAnUpdate(t *testing.T) {
 	refused("on the active machine first", "b")
 	refused("cannot change address", "a", "address=192.0.2.20")
 	c.Machines[1].Release = ""
-	refused("earlier release", "a")
-	c.Machines[1].Release = "1.1.0"
+	refused("b is offline", "a")
+	c.Machines[1].Release = "1.4.0"
 
 	first, _ := update(c, "a", "host=blog.example.org")
 	c.Machines[0].Answers, c.Machines[0].Rendered = first.Finish().File.Text, new(first.Finish().Record.Text)

@@ -29,24 +29,9 @@ func TestVotes(t *testing.T) {
 		"the owner fences c": {
 			before: pairWithC + "configure node c attributes needs-fencing=true", lines: grow, want: "commit",
 		},
-		"an older release": {
-			before: pairWithC + "d joins; d runs 1.2", lines: grow,
-			want: "upgrade Systole on d, and then run crm template lamp-pair --update",
-		},
-		"an older release in the farm": {before: pairWithC + "c runs 1.2", lines: grow, want: "upgrade it first"},
-		"after the upgrade, on the active machine": {
-			before: pairWithC + "d joins; d runs 1.2; " + grown + "d runs today's", lines: "a: lamp-pair --update", takes: true,
-		},
-		"after the upgrade, on the standby": {
-			before: pairWithC + "d joins; d runs 1.2; " + grown + "d runs today's", lines: "b: lamp-pair --update", takes: true,
-		},
 		"a new farm takes over": {
 			before: "c joins", lines: "a: " + newFarm + "after-crash=takeover" + applyOnAll,
 			want: "If a machine is silent for 30s", takes: true,
-		},
-		"takeover beside an older release": {
-			before: "c joins; c runs 1.2", lines: "a: " + newFarm + "after-crash=takeover",
-			want: "only if all machines run this release; upgrade Systole on c",
 		},
 		"takeover with a witness": {
 			before: "c joins; w joins; configure node w attributes witness=true",

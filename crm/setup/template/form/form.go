@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/clitext"
 	"systole/crm/exit"
+	"systole/resources/plaintext"
 )
 
 // Answers are values as text, by the name of their variable.
@@ -125,7 +125,7 @@ func Parse(template string, variables []Variable, assignments []string) (Answers
 			errs = append(errs, fmt.Errorf("%q has no value: expected NAME=VALUE", a))
 		case !slices.Contains(names, name):
 			hint := "its variables are " + strings.Join(names, ", ")
-			if near := clitext.Nearest(name, names); near != "" {
+			if near := plaintext.Nearest(name, names); near != "" {
 				hint = "did you mean " + near + "?"
 			}
 			errs = append(errs, fmt.Errorf("%s has no variable %q; %s", template, name, hint))

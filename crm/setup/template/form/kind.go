@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"systole/resources/plaintext"
 )
 
 // Kind parses and formats the values of one type. This file has the functions that build and combine kinds.
@@ -77,8 +79,7 @@ func OneOf[T ~string](choices ...T) Kind[T] {
 	for i, c := range choices {
 		words[i] = string(c)
 	}
-	last := len(words) - 1
-	what := strings.Join(words[:last], ", ") + " or " + words[last]
+	what := plaintext.Or(words)
 	return Text(what, func(s string) (T, error) {
 		if !slices.Contains(words, s) {
 			return "", fmt.Errorf("%q is not valid: expected %s", s, what)

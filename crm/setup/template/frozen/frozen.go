@@ -73,8 +73,8 @@ func Saves(template catalog.Template, variable string) bool {
 	return slices.Contains(strings.Fields(alwaysSaved[template]), variable)
 }
 
-// ReadsCheck reports whether these releases accept the check among some answers.
-func ReadsCheck(template catalog.Template, answers string) bool {
+// readsCheck reports whether these releases accept the check among some answers.
+func readsCheck(template catalog.Template, answers string) bool {
 	words := []string{"", "tcp", "auto", "none", "alive"}
 	if template == catalog.LVSTemplate {
 		words = []string{"", "tcp"}
@@ -94,7 +94,7 @@ type File struct{ Path, Text string }
 
 // Render returns the site for complete, valid answers. known is false if they use a later variable or kind of check.
 func (r Release) Render(template catalog.Template, answers string) (s Site, known bool) {
-	if !ReadsCheck(template, answers) {
+	if !readsCheck(template, answers) {
 		return Site{}, false
 	}
 	v := values{}

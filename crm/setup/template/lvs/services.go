@@ -9,9 +9,9 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/admin/change"
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 )
@@ -28,7 +28,7 @@ const (
 )
 
 // editServicesParam returns a copy of the configuration in which the given variables have been applied.
-func (v *Values) editServicesParam(config *cib.Element, given form.Answers, states []api.NodeDirectors) (*cib.Element, error) {
+func (v *Values) editServicesParam(config *cib.Element, given form.Answers, states []directorstate.Node) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
 		func(e *cib.Element) bool { return e.Find(directorID) != nil }, // the clone
@@ -59,7 +59,7 @@ func (v *Values) errNoService() error {
 }
 
 // editServices edits each virtual service at the site's address and port (TCP and UDP), and leaves the others alone.
-func (v *Values) editServices(text string, given form.Answers, states []api.NodeDirectors) (_ string, err error) {
+func (v *Values) editServices(text string, given form.Answers, states []directorstate.Node) (_ string, err error) {
 	found := false
 	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
 	for i, service := range services {
@@ -82,7 +82,7 @@ func (v *Values) editServices(text string, given form.Answers, states []api.Node
 }
 
 // editService applies the given variables to the statements of one virtual service.
-func (v *Values) editService(service []string, given form.Answers, states []api.NodeDirectors) ([]string, error) {
+func (v *Values) editService(service []string, given form.Answers, states []directorstate.Node) ([]string, error) {
 	// Each part is a statement with the checks and comments after it, so a server's own check stays with it.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]
@@ -136,7 +136,7 @@ func (v *Values) editService(service []string, given form.Answers, states []api.
 
 // mayBeLive reports whether a real server passes its check and gets new connections of a virtual service. It returns
 // true if no active director has reported on that service.
-func mayBeLive(states []api.NodeDirectors, service string, server netip.Addr) bool {
+func mayBeLive(states []directorstate.Node, service string, server netip.Addr) bool {
 	for _, node := range states {
 		for _, d := range node.Directors {
 			i := slices.IndexFunc(d.Services, func(v director.Virtual) bool { return v.Service == service })

@@ -8,7 +8,7 @@ import (
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/api"
+	"systole/crm/service/lvs/directorstate"
 	"systole/crm/setup/template/form"
 )
 
@@ -79,7 +79,7 @@ func TestLastLiveServerStays(t *testing.T) {
 			st.Role = control.Active
 		}
 		got, err := v.editServices(virtual+"; real 192.0.2.21; real 192.0.2.22; sorry 192.0.2.99",
-			form.Answers{serversVariable: "given"}, []api.NodeDirectors{{Directors: []control.Status{st}}})
+			form.Answers{serversVariable: "given"}, []directorstate.Node{{Directors: []control.Status{st}}})
 		if c.want == refused {
 			if err == nil || !strings.Contains(err.Error(), "crm lvs status") {
 				t.Errorf("%s: got %q, %v", name, got, err)

@@ -10,6 +10,7 @@ import (
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
+	"systole/resources/plaintext"
 )
 
 // This file plans --update for lvs-pair. It can change servers, check and scheduler. All are in the parameter services,
@@ -84,6 +85,6 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 		// The instructions for the real servers follow the first line.
 		_, preparation, _ := strings.Cut(strings.TrimSpace(plan.Afterwards), "\n")
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("prepare %s first: a server gets connections as soon as it "+
-			"passes its check, and an unprepared one loses them\n%s", template.JoinAnd(added), preparation))
+			"passes its check, and an unprepared one loses them\n%s", plaintext.And(added), preparation))
 	}
 }

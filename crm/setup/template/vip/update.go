@@ -7,6 +7,7 @@ import (
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
+	"systole/resources/plaintext"
 )
 
 // This file plans --update for vip, which adds or removes machines, or changes the port, check or claim command.
@@ -44,18 +45,18 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	if v.Clone != "" && len(added) > 0 {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf(
 			"%s belongs to another site; the address can go to %s only if that site has them too",
-			v.Clone, template.JoinAnd(added)))
+			v.Clone, plaintext.And(added)))
 	}
 	if gone := template.Without(from.Nodes.List(), v.Nodes.List()); len(gone) > 0 && v.Unit != "" && v.Clone == "" {
 		plan.Warnings = append(plan.Warnings,
-			fmt.Sprintf("%s will be stopped on %s, and stays disabled there", v.Unit, template.JoinAnd(gone)))
+			fmt.Sprintf("%s will be stopped on %s, and stays disabled there", v.Unit, plaintext.And(gone)))
 	}
 	if v.Fencing.Way == template.ByIPMI && v.Nodes.Both != from.Nodes.Both {
 		p.Refuse("nodes: the BMCs belong to %s and %s, so list these first", from.Nodes.First, from.Nodes.Second)
 	}
 	if v.Fencing.Fences() && len(added) > 0 {
 		plan.Warnings = append(plan.Warnings,
-			"make sure that "+template.JoinAnd(added)+" can be fenced too; see crm cluster fencing setup")
+			"make sure that "+plaintext.And(added)+" can be fenced too; see crm cluster fencing setup")
 	}
 }
 
