@@ -62,6 +62,7 @@ type cachedEvaluation struct {
 // run announces problems until ctx is done.
 func (l *problemMonitor) run(ctx context.Context) {
 	journalGrown := l.adoptFromEarlierRun()
+	l.history.retellEnds()
 	var last, timing cachedEvaluation
 	var absent []string
 	down := lastOutages{}

@@ -97,6 +97,15 @@ func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Prob
 	return open
 }
 
+// retellWithin is how far back a new daemon looks for ends of problems that only its own journal may have.
+const retellWithin = 7 * 24 * time.Hour
+
+// retellEnds queues those ends for the log again. Without them, the other nodes would show the problems for ever.
+func (h *history) retellEnds() {
+	ends := h.events.NotedEnds(h.name, time.Now().Add(-retellWithin))
+	h.late = append(h.late, ends[max(0, len(ends)-maxPendingEvents):]...)
+}
+
 // writePending commits the queued events. Those that this node cannot commit, because it is no longer DC, are lost.
 func (h *history) writePending(ctx context.Context) {
 	for batch := range h.pending.Batches(ctx) {

@@ -57,6 +57,13 @@ func offLogID(index any, micros int64, n int) string {
 	return fmt.Sprintf("%v.%d%03d", index, micros, n%1000)
 }
 
+// isOffLog reports whether an ID comes from offLogID: its second part is a time, and not the position in an entry.
+func isOffLog(id string) bool {
+	const longestPosition = 9
+	_, second, _ := strings.Cut(id, ".")
+	return len(second) > longestPosition
+}
+
 // Unresolved returns the last announcement of each problem that is not over, with its id.
 func (j *Journal) Unresolved() (open []command.Told) {
 	j.mu.Lock()
@@ -75,6 +82,22 @@ func (j *Journal) Unresolved() (open []command.Told) {
 		}
 	}
 	return open
+}
+
+// NotedEnds returns the ends of a node's problems that it has recorded with [Recorder.Note] since some time. Its daemon may have
+// ended before the log could take them.
+func (r *Recorder) NotedEnds(node string, since time.Time) (ends []command.Told) {
+	j := r.journal()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, e := range j.events {
+		if p := e.Problem; p != nil && p.Over() && p.SeenBy == node && e.Time.After(since) && isOffLog(e.ID) {
+			t := Announcement(*p, e.Time)
+			t.ID = e.ID
+			ends = append(ends, t)
+		}
+	}
+	return ends
 }
 
 // OpenProblems returns the problems of [Journal.Unresolved].

@@ -35,6 +35,33 @@ func TestNotedAndHandedIn(t *testing.T) {
 	}
 }
 
+// The daemon of b ends after it has noted the end of a problem, and before the log has taken it.
+func TestNotedEndOutlastsTheDaemon(t *testing.T) {
+	at, log, file := time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC), slog.New(slog.DiscardHandler), File(filepath.Join(t.TempDir(), "events"))
+	here, there, c := NewRecorder(file, log), NewRecorder(nil, log), cib.Empty()
+	commit := func(index uint64, told []command.Told) {
+		for _, r := range []*Recorder{here, there} {
+			r.Observe(Applied{Index: index, Before: c, After: c, Entry: command.Entry{Kind: command.KindTold, Told: told}})
+			r.CatchUp()
+		}
+	}
+	p := problem.Problem{Kind: problem.Machine, Subject: "timing", SeenBy: "b", Summary: "Node b is too slow", Since: at}
+	commit(7, []command.Told{Announcement(p, at)})
+	p.Until = at.Add(time.Minute)
+	here.Note([]command.Told{Announcement(p, p.Until)})
+
+	here = NewRecorder(file, log)
+	if ends := here.NotedEnds("a", at); ends != nil {
+		t.Errorf("the ends of another node: %+v", ends)
+	}
+	commit(8, here.NotedEnds("b", at))
+	for _, r := range []*Recorder{here, there} {
+		if all, _ := r.List(api.EventQuery{}, nil); len(all) != 2 || r.OpenProblems() != nil {
+			t.Errorf("events %+v, open %v", all, r.OpenProblems())
+		}
+	}
+}
+
 func TestDeparted(t *testing.T) {
 	for _, tt := range []struct {
 		expected, fenced string
