@@ -230,8 +230,9 @@ func TestStalePausedStandby(t *testing.T) {
 	l.until(l.b, "stonith_admin --confirm a")
 	l.kept(l.b, "sleep 20; if mountpoint /var/lib/postgresql; then md5sum "+ledgerFile+" | grep "+l.checksum+"; fi")
 	l.must(l.a.Boot(t.Context()))
-	l.mirrorInSync()
+	l.until(l.b, "crm cluster status | grep together")
 	l.run(l.b, "systemctl reload systoled") // it would rightly go on warning that its timers have fired late
+	l.mirrorInSync()
 	l.ready()
 	l.moveTo(l.b)
 	l.keepsPromises(l.b)
