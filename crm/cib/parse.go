@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
+	"systole/resources/plaintext"
+
 	"github.com/tdewolff/parse/v2"
 	"github.com/tdewolff/parse/v2/xml"
 )
@@ -42,6 +44,9 @@ func Parse(doc []byte, limits ...Limit) (*Element, error) {
 	}
 	if len(doc) > p.maxBytes {
 		return nil, p.errorf("document of %d bytes is larger than the limit of %d", len(doc), p.maxBytes)
+	}
+	if bytes.IndexByte(doc[:min(len(doc), 2)], 0) >= 0 { // the lexer would find an element without a name
+		return nil, p.errorf("%s", plaintext.Problem("\x00"))
 	}
 	p.lex = xml.NewLexer(parse.NewInputBytes(lexerInput(doc)))
 	for {

@@ -19,6 +19,7 @@ import (
 // another encoding stay: see [Comment] and [Problem].
 func Read(doc []byte) []byte {
 	doc, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), doc) // bad UTF-16 is replaced, so there is no error
+	doc = bytes.ReplaceAll(doc, []byte("\n\ufeff"), []byte("\n"))        // where files were joined
 	if bytes.IndexByte(doc, '\r') < 0 {
 		return doc
 	}
@@ -55,6 +56,8 @@ func Problem(line string) string {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(line[i:], "\ufffd"):
 			return fmt.Sprintf("the byte 0x%02x is not UTF-8: the file was saved in an older encoding; save it as UTF-8", line[i])
+		case r == 0:
+			return "unexpected NUL byte: the file may be in UTF-16 without a byte-order mark; save it as UTF-8"
 		case control(r):
 			return fmt.Sprintf("unexpected control character (%U): delete it", r)
 		}

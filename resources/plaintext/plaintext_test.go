@@ -60,7 +60,7 @@ func TestProblem(t *testing.T) {
 		"ip=1 ü\t\ufffd": "",
 		"B\xfcro":        "the byte 0xfc is not UTF-8: the file was saved in an older encoding; save it as UTF-8",
 		"\x1b[32mx":      "unexpected control character (U+001B): delete it",
-		"a\x00":          "unexpected control character (U+0000): delete it",
+		"a\x01":          "unexpected control character (U+0001): delete it",
 	} {
 		if got := plaintext.Problem(line); got != want {
 			t.Errorf("%q: %q, want %q", line, got, want)
@@ -126,5 +126,19 @@ func TestAnd(t *testing.T) {
 		if got := plaintext.And(strings.Fields(names)); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+func TestJoinedFilesAndMixedQuotes(t *testing.T) {
+	if got := string(plaintext.Read([]byte("\ufeff# one\r\n\ufeff# two\r\n"))); got != "# one\n# two\n" {
+		t.Errorf("joined files: %q", got)
+	}
+	for value, want := range map[string]string{`"it works”`: "it works", `“it works"`: "it works", `"kept"`: `"kept"`, `5”`: `5”`, `”`: `”`} {
+		if got := plaintext.Value(value); got != want {
+			t.Errorf("%s: got %s, want %s", value, got, want)
+		}
+	}
+	if got := plaintext.Problem("p\x00r\x00"); !strings.Contains(got, "UTF-16") {
+		t.Errorf("UTF-16 without a mark: %s", got)
 	}
 }

@@ -1,6 +1,7 @@
 package plaintext
 
 import (
+	"cmp"
 	"strings"
 	"unicode/utf8"
 )
@@ -90,11 +91,13 @@ func enclosed(s string, plain byte) (inner, rest string) {
 	return string(plain) + s, "" // the next reader will notice that the closing mark is missing
 }
 
-// Value removes typographic quotation marks around a whole value. A shell does not remove them from an argument.
+// Value removes typographic quotation marks around a whole value, also if only one of the two is typographic.
+// A shell does not remove them from an argument.
 func Value(s string) string {
 	first, n := utf8.DecodeRuneInString(s)
 	last, m := utf8.DecodeLastRuneInString(s)
-	if plain, ok := marks[first]; ok && marks[last] == plain && len(s) >= n+m {
+	opens, closes := cmp.Or(rune(marks[first]), first), cmp.Or(rune(marks[last]), last)
+	if isTypographic := marks[first] != 0 || marks[last] != 0; isTypographic && opens == closes && len(s) >= n+m {
 		return s[n : len(s)-m]
 	}
 	return s

@@ -9,7 +9,7 @@ func TestAbbreviations(t *testing.T) {
 	file := fileOf(t, sparse)
 	for short, full := range map[string]string{
 		"cluster dis": "cluster disable", "cluster dif": "cluster diff", "cluster stat": "cluster status", "cluster sto": "cluster stop",
-		"res": "resource", "con": "configure", "cfg": "configure", "m": "maintenance", "al": "alert", "resource rel": "resource reload",
+		"res": "resource", "con": "configure", "cfg": "configure", "m": "maintenance", "al": "alert", "he": "health", "resource rel": "resource reload",
 	} {
 		_, output, _ := onFile(t, file, "help "+short)
 		if !strings.Contains(output, "Usage: crm "+full) {

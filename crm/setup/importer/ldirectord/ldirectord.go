@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"systole/crm/setup/importer"
+	"systole/resources/plaintext"
 )
 
 type Source struct {
@@ -239,7 +240,7 @@ func unquote(s string) string {
 	if len(s) >= 2 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0] {
 		return s[1 : len(s)-1]
 	}
-	return s
+	return plaintext.Value(s)
 }
 
 // get returns a setting of the service, else the global one, else the fallback.
