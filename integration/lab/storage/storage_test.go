@@ -163,7 +163,7 @@ func deadDisk(s bench) {
 
 		load("0 655360 error")
 		s.run(s.store, "! dd if=/dying/orders iflag=direct")
-		s.does(s.store, fs, "monitor", 1, recurring) // although the file system has not given up yet
+		s.does(s.store, fs, "monitor", 1, recurring)                // although the file system has not given up yet
 		s.run(s.store, "touch /dying/lost; sync -f /dying || true") // now it gives up, and stays so when the disk is back
 		load(healthy)
 		s.run(s.store, "! touch /dying/more")
