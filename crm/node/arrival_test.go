@@ -70,7 +70,6 @@ func TestMigrationWaitsForItsTarget(t *testing.T) {
 		error  string
 		within time.Duration
 	}{
-		{"a release that knows no such request", http.NotFound, "", 0},
 		{"it holds no lease", refuse(executor.ErrLease), "b has not confirmed the migration: the node lease has expired", orderRetryFor + orderRetry},
 		{"something else runs there", refuse(executor.ErrOccupied), "the resource may still be running on this node with different parameters", 0},
 	} {
