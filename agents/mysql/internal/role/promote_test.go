@@ -62,7 +62,7 @@ func TestOtherMembersMustVouch(t *testing.T) {
 		{"it has custody", "true", nil, lineage.StateIn},
 		{"it has lost it", "false", nil, lineage.StateAcking},
 		{"its daemon does not answer", "", errors.New("no route"), lineage.StateAcking},
-		{"release 1.1.0 has to be trusted", "", errors.ErrUnsupported, lineage.StateIn},
+		{"it does not know the question", "", errors.ErrUnsupported, lineage.StateAcking},
 	} {
 		open := func(context.Context, string, rpc.Request) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(c.answer)), c.err
