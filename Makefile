@@ -177,7 +177,7 @@ vet:
 staticcheck:
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 deadcode:
-	@dead=$$(go run golang.org/x/tools/cmd/deadcode@v0.51.0 ./...); \
+	@dead=$$(go run golang.org/x/tools/cmd/deadcode@v0.54.0 ./...); \
 	! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
 tidy:
 	go mod tidy -diff
@@ -317,7 +317,7 @@ cover: ## coverage by package
 	go test -cover ./...
 
 vuln: ## known vulnerabilities in what we link
-	go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./...
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 ##@ Measuring it
 

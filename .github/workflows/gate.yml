@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # The tests make namespaces and mounts, and User-Mode Linux runs its memory from /dev/shm.
       options: --init --privileged --tmpfs /dev/shm:exec,size=8g --volume /lib/modules:/lib/modules:ro
     steps:

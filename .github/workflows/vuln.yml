@@ -13,7 +13,7 @@ jobs:
   vuln:
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     steps:
       - uses: actions/checkout@v4
         with:

@@ -3,6 +3,8 @@ package shell
 import (
 	"fmt"
 	"strings"
+
+	"systole/crm/cli"
 )
 
 // This file prints "crm help", from the fields of each [Command].
@@ -61,9 +63,9 @@ func (c *Command) entry() string {
 
 func (c *Command) optionUsages() string {
 	if c.parent == nil {
-		return globalFlags(&settings{}).FlagUsages()
+		return cli.OptionUsages(globalFlags(&settings{}))
 	}
-	return c.flagSet(new(bool)).FlagUsages()
+	return cli.OptionUsages(c.flagSet(new(bool)))
 }
 
 func indent(s string) string {

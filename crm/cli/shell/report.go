@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli"
@@ -160,7 +161,7 @@ func CrmReport(ctx context.Context, root *Command, stdio *cli.IO, args []string)
 	err := fs.Parse(args)
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
-		stdio.Printf("crm_report - collect diagnostic data from all nodes into one archive\n\nUsage: crm_report [options] [DEST]\n%s", fs.FlagUsages())
+		stdio.Printf("crm_report - collect diagnostic data from all nodes into one archive\n\nUsage: crm_report [options] [DEST]\n%s", cli.OptionUsages(fs))
 		return 0
 	case err != nil || fs.NArg() > 1:
 		fmt.Fprintln(stdio.Err, "crm_report: invalid options; see crm report --help")

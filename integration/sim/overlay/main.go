@@ -36,7 +36,7 @@ func main() {
 func overlayFlag(warnings io.Writer, src, dir string) string {
 	flag, err := prepare(src, dir)
 	if err != nil {
-		fmt.Fprintf(warnings, "overlay: the simulation runs, but its seeds will not repeat with this %s; install Go 1.26, or adapt integration/sim/overlay: %v\n", runtime.Version(), err)
+		fmt.Fprintf(warnings, "overlay: the simulation runs, but its seeds will not repeat with this %s; install Go 1.27, or adapt integration/sim/overlay: %v\n", runtime.Version(), err)
 		return ""
 	}
 	return flag

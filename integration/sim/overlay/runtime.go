@@ -49,7 +49,7 @@ func SimSeed(seed uint64) (end func()) {
 //go:nosplit
 func simRand() uint64 {
 	simState += 0x9e3779b97f4a7c15
-	hi, lo := math.Mul64(simState, simState^0xbf58476d1ce4e5b9)
+	hi, lo := bits.Mul64(simState, simState^0xbf58476d1ce4e5b9)
 	return hi ^ lo
 }
 
@@ -102,14 +102,18 @@ func mapsWithoutAddresses(src string) (map[string]string, error) {
 		return nil, err
 	}
 	call := regexp.MustCompile(`([\w.]+)\.Hasher\(`)
+	// The fast paths for keys of one word, such as pointers, hash without calling Hasher.
+	inlined := regexp.MustCompile(`hash = memHash(32|64)(AES|Fallback)\(.*`)
 	files := map[string]string{}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err
 		}
-		if call.Match(text) {
-			files[path] = call.ReplaceAllString(string(text), "simHash($1, ")
+		changed := call.ReplaceAllString(string(text), "simHash($1, ")
+		changed = inlined.ReplaceAllString(changed, "hash = simHash(typ, abi.NoEscape(unsafe.Pointer(&key)), m.seed)")
+		if changed != string(text) {
+			files[path] = changed
 		}
 	}
 	return files, nil

@@ -170,7 +170,7 @@ func (t Tool) common(fs *pflag.FlagSet, c *Call) *commonOptions {
 // Usages returns the help for the options, including the hidden ones if all is true.
 func Usages(fs *pflag.FlagSet, all bool) string {
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = f.Hidden && !all })
-	return fs.FlagUsages()
+	return cli.OptionUsages(fs)
 }
 
 // Version answers --version. Agents and scripts parse the first line, which names the compatible version of Pacemaker.
