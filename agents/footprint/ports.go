@@ -12,6 +12,7 @@ import (
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/sockdiag"
 	"systole/resources"
 )
 
@@ -21,13 +22,38 @@ type Listener struct {
 	Program string
 
 	origin Origin
+	// ipv6Only is true for a socket at "::" that takes no IPv4 clients, as those of nginx and PostgreSQL.
+	ipv6Only bool
 }
 
 // Listeners returns the TCP listeners, sorted by address, except for those of process 1 (socket activation).
-func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
+func Listeners() []Listener {
+	return withFamilies(tcpHolders.listeners(daemon.TCPSockets()), eachTCPListener)
+}
 
 // UDPListeners is like [Listeners] for UDP, without ephemeral ports.
-func UDPListeners() []Listener { return udpHolders.listeners(daemon.UDPSockets()) }
+func UDPListeners() []Listener {
+	return withFamilies(udpHolders.listeners(daemon.UDPSockets()), sockdiag.UDPServers)
+}
+
+func eachTCPListener(each func(sockdiag.Socket)) error {
+	return sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, each)
+}
+
+// withFamilies notes which of the listeners take only IPv6 clients. /proc does not show that.
+func withFamilies(all []Listener, eachSocket func(func(sockdiag.Socket)) error) []Listener {
+	if !slices.ContainsFunc(all, func(l Listener) bool { return l.Addr.Addr() == netip.IPv6Unspecified() }) {
+		return all
+	}
+	_ = eachSocket(func(s sockdiag.Socket) { // on a kernel without sock_diag, the default of ipv6(7) is assumed
+		for i := range all {
+			if all[i].Addr == s.Local {
+				all[i].ipv6Only = s.IPv6Only
+			}
+		}
+	})
+	return all
+}
 
 // holderCache remembers which processes held the sockets at the last search.
 type holderCache struct{ last atomic.Pointer[[]int] }
@@ -78,13 +104,13 @@ func holdAll(pids []int, sockets map[string]netip.AddrPort) bool {
 
 // Sockets returns the [Listeners], plus the sockets of process 1 and of the kernel, which have no Program.
 func Sockets() []Listener {
-	all := Listeners()
+	all := tcpHolders.listeners(daemon.TCPSockets())
 	for _, addr := range daemon.TCPSockets() {
 		if !slices.ContainsFunc(all, func(l Listener) bool { return l.Addr == addr }) {
 			all = append(all, Listener{Addr: addr})
 		}
 	}
-	return all
+	return withFamilies(all, eachTCPListener)
 }
 
 // Bound returns the listening sockets without their programs, which is much cheaper.
@@ -95,7 +121,7 @@ func Bound() (tcp, udp []Listener) {
 		}
 		return all
 	}
-	return sorted(daemon.TCPSockets()), sorted(daemon.UDPSockets())
+	return withFamilies(sorted(daemon.TCPSockets()), eachTCPListener), withFamilies(sorted(daemon.UDPSockets()), sockdiag.UDPServers)
 }
 
 // CountsConnections reports whether the firewall keeps a list of recent connections, as it does for "ufw limit".
@@ -111,6 +137,9 @@ func (l Listener) Of(resource string, agent resources.AgentID) bool {
 
 // Blocks reports whether this socket keeps another program from listening on the address wanted.
 func (l Listener) Blocks(wanted netip.AddrPort) bool {
+	if l.ipv6Only && wanted.Addr().Is4() {
+		return false
+	}
 	return l.Addr.Port() == wanted.Port() && (covers(l.Addr.Addr(), wanted.Addr()) || covers(wanted.Addr(), l.Addr.Addr()))
 }
 

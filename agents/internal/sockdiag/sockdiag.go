@@ -56,6 +56,7 @@ type Socket struct {
 	ReceiveQueue, SendQueue uint32
 	Inode                   uint32 // 0 if no process has the socket
 	Info                    unix.TCPInfo
+	IPv6Only                bool // a listener with IPV6_V6ONLY, which takes no IPv4 clients
 }
 
 // TCP calls each for the TCP sockets of IPv4, and for those of IPv6 unless that is turned off.
@@ -129,6 +130,7 @@ func Destroy(all []ID) error {
 const (
 	messageSize            = 72   // struct inet_diag_msg
 	attrBytecode, attrInfo = 1, 2 // INET_DIAG_REQ_BYTECODE, INET_DIAG_INFO
+	attrIPv6Only           = 11   // INET_DIAG_SKV6ONLY
 	maxNotPorts            = 1024 // keeps a filter within the reach of its jumps
 )
 
@@ -194,5 +196,6 @@ func parse(b []byte) (s Socket, ok bool) {
 	}
 	info := unsafe.Slice((*byte)(unsafe.Pointer(&s.Info)), unsafe.Sizeof(s.Info)) // the kernel's may be of another size
 	copy(info, nlsock.Find(b[messageSize:], attrInfo))
+	s.IPv6Only = slices.Contains(nlsock.Find(b[messageSize:], attrIPv6Only), 1)
 	return s, true
 }
