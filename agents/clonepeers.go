@@ -29,6 +29,11 @@ func (c clonePeers) Silent(ctx context.Context, op resources.Op, silent bool) er
 	return c.Set(ctx, op, silentAttr(op), "")
 }
 
+// Inert gives that attribute the value at which a virtual IP prefers another node.
+func (c clonePeers) Inert(ctx context.Context, op resources.Op) error {
+	return c.Set(ctx, op, silentAttr(op), string(resources.Inert))
+}
+
 // Managed reports whether the cluster may restart the instance now.
 func (c clonePeers) Managed(op resources.Op) bool {
 	leased := c.cfg.Lease == nil || c.cfg.Lease.Remaining() > 0

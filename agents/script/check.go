@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
+	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
@@ -130,7 +132,7 @@ func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result
 
 // runCheck runs the check once. It always writes the attribute, because the cluster may have forgotten it.
 func (c *Checker) runCheck(ctx context.Context, op resources.Op, q checkParams) resources.Result {
-	answer := q.ask(ctx)
+	answer := c.askAndWatch(ctx, op, q)
 	if ctx.Err() != nil { // the operation was cancelled or timed out, which says nothing about the server
 		return ocferr.Result(ctx, ctx.Err())
 	}
@@ -145,6 +147,24 @@ func (c *Checker) runCheck(ctx context.Context, op resources.Op, q checkParams) 
 		return res
 	}
 	return ocferr.Warn(op, res, now.why)
+}
+
+// askAndWatch runs the check. A server that does nothing at all counts as silent at once, without the check's timeout and fall.
+func (c *Checker) askAndWatch(ctx context.Context, op resources.Op, q checkParams) error {
+	if q.primary || c.recall(op).status != resources.Passing || !q.spec.AsksTarget() {
+		return q.ask(ctx)
+	}
+	watching, answered := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer answered()
+	watcher.Go(func() {
+		if hangcheck.IsInert(watching, netip.AddrPortFrom(q.at.Addr(), cmp.Or(q.spec.Port, q.at.Port(), q.spec.UsualPort())).String()) {
+			c.remember(op, tally{status: resources.Silent, why: fmt.Errorf("%s: no answer, and the server does nothing", q.spec.Kind)})
+			_ = c.cfg.publish(ctx, op, q.attribute, string(resources.Silent)) // runCheck publishes it again
+		}
+	})
+	return q.ask(ctx)
 }
 
 func (q checkParams) ask(ctx context.Context) error {

@@ -17,6 +17,8 @@ import (
 type Copies interface {
 	// Silent publishes whether this instance's server has stopped answering.
 	Silent(ctx context.Context, op resources.Op, silent bool) error
+	// Inert publishes that this instance's server does nothing at all, until Silent is called.
+	Inert(ctx context.Context, op resources.Op) error
 	// Spare reports whether another node has an instance that runs and answers.
 	Spare(ctx context.Context, op resources.Op) (bool, error)
 	// Managed reports whether the cluster may restart this instance.
@@ -34,6 +36,7 @@ func (a *Agent) server(op resources.Op, st State, c serverCheck) hangcheck.Serve
 	}
 	if a.hasCopies(op) {
 		server.Announce = func(ctx context.Context, silent bool) error { return a.cfg.Copies.Silent(ctx, op, silent) }
+		server.AnnounceInert = func(ctx context.Context) error { return a.cfg.Copies.Inert(ctx, op) }
 		server.Spare = func(ctx context.Context) bool {
 			spare, _ := a.cfg.Copies.Spare(ctx, op)
 			return spare

@@ -14,6 +14,8 @@ type fakeCopies struct{ spare, managed, silent bool }
 func (c *fakeCopies) Spare(context.Context, resources.Op) (bool, error) { return c.spare, nil }
 func (c *fakeCopies) Managed(resources.Op) bool                         { return c.managed }
 
+func (c *fakeCopies) Inert(context.Context, resources.Op) error { return nil }
+
 func (c *fakeCopies) Silent(_ context.Context, _ resources.Op, silent bool) error {
 	c.silent = silent
 	return nil

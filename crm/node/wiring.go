@@ -12,6 +12,7 @@ import (
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
+	"systole/crm/control/catalog"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
 	"systole/crm/control/fencing"
@@ -137,6 +138,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Lease, e.Announce, e.Vouches = n.permit, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	e.Spared = n.permit.Spares
 	e.Lapses = n.permit.Lapses
+	e.Shunned = func(resource string) bool { return catalog.IsShunned(n.cib().Root(), resource, n.record().Attribute) }
 	e.MaxStartTime = func(instance string) time.Duration { return config.maxStartTime(n.cib(), n.name, instance) }
 	n.exec = executor.New(e)
 	n.enforcer = leaseholder.NewEnforcer(n.permit, n.exec)

@@ -21,7 +21,8 @@ func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
 		return ctx
 	}
 	occasion := resources.Planned
-	if l.m.recovering(j.began) {
+	isShunned := l.cfg.Shunned != nil && l.cfg.Shunned(j.run.Resource)
+	if isShunned || l.m.recovering(j.began) {
 		occasion = resources.Recovery
 	}
 	ctx = resources.WithTransition(ctx, transitionIn(j.order.Key))

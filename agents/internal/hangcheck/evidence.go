@@ -33,10 +33,11 @@ type evidence struct {
 	peak       int               // the most clients at once
 	admissions admissions
 
-	queue    bool   // connections waited to be accepted in the last sample
-	turnover bool   // a connection has ended, perhaps only because its client gave up
-	program  string // the name of the listening process
-	backend  string // the address of the backend that it waits for
+	mayAnswer bool   // some sample has shown no sign of a hang; see [sample.mayAnswer]
+	queue     bool   // connections waited to be accepted in the last sample
+	turnover  bool   // a connection has ended, perhaps only because its client gave up
+	program   string // the name of the listening process
+	backend   string // the address of the backend that it waits for
 }
 
 // cpuUse is a thread's use of the processor.
@@ -78,6 +79,7 @@ func (e *evidence) add(now sample, kind Kind) {
 			e.shown[f]++
 		}
 	}
+	e.mayAnswer = e.mayAnswer || now.mayAnswer()
 	e.samples++
 	e.clients = clients
 	e.peak = max(e.peak, len(clients))

@@ -33,6 +33,9 @@ type Server struct {
 	Spare func(context.Context) bool
 	// Announce publishes to the other instances whether this one is silent. It may be nil.
 	Announce func(ctx context.Context, silent bool) error
+	// AnnounceInert publishes that this instance does nothing at all, so that an address can leave it. Announce takes that back.
+	// It may be nil.
+	AnnounceInert func(context.Context) error
 }
 
 // Kind is the type of a server, which decides the findings that make it count as busy.
@@ -160,13 +163,16 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		<-answer
 	}()
 	for waited := time.Duration(0); !r.isOver(waited); {
-		began := time.Now()
+		began, pause := time.Now(), sampleEvery
+		if r.AnnounceInert != nil && r.seen.samples < inertSamples {
+			pause = inertPause
+		}
 		select {
 		case err := <-answer:
 			return err
 		case <-ctx.Done(): // a round that is cut short proves nothing
 			return fmt.Errorf("the server has not answered: %w", context.Cause(ctx))
-		case <-time.After(min(sampleEvery, r.length-waited)):
+		case <-time.After(min(pause, r.length-waited)):
 		}
 		if waited+time.Since(began) >= r.length {
 			r.sampler.refreshNext()
@@ -176,6 +182,9 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		samplingTime = processorTime() - samplingTime
 		// Cap the step: if more time has passed, the whole machine was paused, and the server had no chance to answer.
 		waited += min(time.Since(began), 2*sampleEvery+samplingTime)
+		if r.seen.samples == inertSamples && r.seen.isInert() && len(answer) == 0 {
+			r.announceInert(ctx)
+		}
 		if waited >= r.length/2 {
 			r.announce(ctx, true)
 		}
