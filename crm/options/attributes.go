@@ -8,6 +8,8 @@ var metaAttributes = []resources.Parameter{
 		"or may differ between the nodes. This ends the warning in crm health"),
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
+	text("client-page", "", "For a virtual IP: the paths or URLs, separated by spaces, that must work for clients, or \"none\". "+
+		"By default, they are the front pages of its servers' sites"),
 	text("client-ports", "", "For a virtual IP: the ports, separated by spaces, that must answer clients, or \"none\". "+
 		"By default, they are those of its checks, its director and its servers"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
+	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/status"
 	"systole/resources"
@@ -29,6 +30,10 @@ type Address struct {
 	Directors []map[string]string
 	// Site is the host name of a web site behind it that has a monitor of its own; "" if there is none.
 	Site string
+	// HasDatabaseAgent is true if a database behind it has an agent of its own, whose monitor logs in.
+	HasDatabaseAgent bool
+	// FollowsPages is true if a location rule places it by its [PageAttribute].
+	FollowsPages bool
 	// AwaitsTLS is true for a lamp-pair site that has no HTTPS yet. Such a site lists port 443, but nothing listens there.
 	AwaitsTLS bool
 	// Prober is the other node that acts as a client; "" if none is online.
@@ -66,6 +71,7 @@ func (c *Cluster) Addresses() (all []Address) {
 		for _, r := range running[vip.Node] {
 			a.addResource(r)
 		}
+		a.FollowsPages = slices.Contains(catalog.PlacingAttributes(c.s.Source, vip.Resource), PageAttribute(vip.Resource))
 		a.Prober, a.Standbys = c.proberAndStandbys(vip)
 		if service, found := index.Of(vip.Resource); found && service.Site == catalog.Lamp {
 			a.AwaitsTLS = !slices.ContainsFunc(service.Primitives(), c.hasSecureURL)
@@ -110,6 +116,8 @@ func (a *Address) addResource(r runningPrimitive) {
 		a.Directors = append(a.Directors, r.params)
 	case checked.Addr() == a.Address: // r is a health check of a server at this address
 		a.Checks[checked.Port()] = OwnCheck{r.params[resources.CheckParam], effective.TruthOr(r.params[resources.CheckPrimaryParam], false)}
+	case agent.Class == resources.ClassOCF && risk.IsDatabase(agent.Type) && slices.Contains(a.Behind, r.BaseID):
+		a.HasDatabaseAgent = true
 	case IsSite(agent) && slices.Contains(a.Behind, r.BaseID):
 		if site, err := url.Parse(r.params["url"]); err == nil {
 			a.Site = site.Hostname()

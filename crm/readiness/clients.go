@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"systole/crm/problem"
 	"systole/crm/view/lists"
@@ -36,10 +35,14 @@ type Port struct {
 	Listens, Forwarded bool
 	// ChecksFrontPage reports that this director requests the front page of its real servers, so another node may too.
 	ChecksFrontPage bool `json:",omitempty"`
+	// RealServersAreAsked reports that this director sends real requests to its real servers. Program is the name of what listens.
+	// Only the address's own node needs the two.
+	RealServersAreAsked bool   `json:"-"`
+	Program             string `json:"-"`
 	// Listened is true if Listens was true in an earlier round of probes.
 	Listened bool
-	// Answered is true if the port has answered the prober before, and Page if its front page has worked. Both survive a move.
-	Answered, Page bool
+	// Answered is true if the port has answered the prober before. That survives a move.
+	Answered bool
 	// Visited is true if real clients have used the port since the last time that it answered the prober.
 	Visited bool
 }
@@ -90,8 +93,9 @@ type Observation struct {
 	Remote, Local Reply
 	// Clients is true if the port was seen to answer hosts other than the prober in this round.
 	Clients bool
-	// PageFault describes how its front page fails, if that has worked before.
-	PageFault string
+	// Visits are the real requests to the port. Monitored is true if a monitor or a director sends its own.
+	Visits    []Visit
+	Monitored bool
 	// OpenCommand would open it in the firewall of its node; "" unless it fails and a known firewall is active.
 	OpenCommand string
 }
@@ -124,7 +128,7 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		return (usedToWork || serverIsGone) && clientsNeedIt
 	}
 	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
-	brokenPages := lists.Filter(seen, func(o Observation) bool { return o.PageFault != "" })
+	visits := visitsOf(seen)
 	unconfirmed := lists.Filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
 	switch {
 	case misaddressed != nil:
@@ -132,8 +136,10 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		return f.With(Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(a.Address, o.Number), o.Remote.Sender))
 	case slices.ContainsFunc(faults, isOutage):
 		return a.withRemedy(f, faults, openStandby).With(Faulty, a.describe(faults))
-	case faults != nil || brokenPages != nil:
-		return a.withRemedy(f, faults, "").With(Unreached, a.describe(append(faults, brokenPages...)))
+	case slices.ContainsFunc(visits, Visit.Fails):
+		return a.failedVisits(f, visits)
+	case faults != nil:
+		return a.withRemedy(f, faults, "").With(Unreached, a.describe(faults))
 	case slices.ContainsFunc(seen, func(o Observation) bool { return o.Remote.Outcome == Deferred }):
 		return f.With(Unanswered, "the firewall on "+a.Node+" limits connections, so not all ports have been asked yet")
 	case seen == nil:
@@ -147,7 +153,13 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Prober, a.Node), a.Address, join(answered, ", ", Observation.String))
 	}
 	if unconfirmed != nil {
-		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(unconfirmed), "; "))
+		text = strings.TrimPrefix(text+"; "+a.describe(unconfirmed), "; ")
+	}
+	switch {
+	case !provesService(served):
+		return a.onlyOpen(f, text, visits)
+	case unconfirmed != nil:
+		return f.With(Noted, text)
 	}
 	return f.With(Passed, text)
 }
@@ -156,8 +168,6 @@ func (a Address) describe(ports []Observation) string {
 	return join(ports, "; ", func(o Observation) string {
 		at := fmt.Sprint(a.Address, " ", o.Port)
 		switch {
-		case o.PageFault != "":
-			return at + " " + o.PageFault
 		case o.Clients || o.Visited && !o.Local.Failed():
 			return fmt.Sprintf("%s takes other clients, but not %s", at, a.Prober)
 		case o.Local.Failed():
@@ -172,10 +182,6 @@ func (a Address) describe(ports []Observation) string {
 // withRemedy adds the advice for the failing ports to f. It suggests a move only if openStandby is set. Switching the check off
 // is mentioned in the text, but is never the suggested Command.
 func (a Address) withRemedy(f Finding, faults []Observation, openStandby string) Finding {
-	if faults == nil {
-		f.Remedy = fmt.Sprintf(`Repair the web server behind %s. If the change is intended, run "systemctl reload systoled" on %s.`, a.Address, a.Node)
-		return f
-	}
 	o, disableCommand := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
 	var closed []Port
 	var commands []string
@@ -225,8 +231,13 @@ type StandbyObservation struct {
 	// of them covers the virtual IP, and the standby's own address.
 	Bound                    []netip.Addr
 	CoversAddress, CoversOwn bool
-	// Fault describes how its front page or its certificate is worse than on the active node.
+	// Fault describes how a request that has worked before fails there.
 	Fault string
+}
+
+// IsClosed reports whether a firewall is in the way. It is, too, if the port is refused despite a listener.
+func (o StandbyObservation) IsClosed() bool {
+	return o.Reply.Outcome == Dropped || o.Reply.Outcome == Refused && o.CoversOwn
 }
 
 // JudgeStandby returns the [Ports] finding for one standby: whether its firewall and servers would take the clients.
@@ -244,7 +255,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		switch {
 		case o.Reply.Outcome == Deferred:
 			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
-		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn: // refused despite a listener: a firewall rejects it
+		case o.IsClosed():
 			closed = append(closed, o.Port)
 			addFault("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
 		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
@@ -285,34 +296,6 @@ func (f Finding) WithoutSync(group netip.AddrPort) Finding {
 		f.Peer, f.Node, group))
 }
 
-// Validity is the period for which clients accept the certificate at a port.
-type Validity struct {
-	Port       uint16
-	Name       string
-	From, Till time.Time
-}
-
-// expiryNotice is how long before a certificate's end its owner is warned. certbot renews 30 days before.
-const expiryNotice = 14 * 24 * time.Hour
-
-// JudgeCertificates returns the finding of the kind [Certificate].
-func (a Address) JudgeCertificates(all []Validity, now time.Time) Finding {
-	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node, Verdict: Passed}
-	for _, v := range all {
-		subject := fmt.Sprintf("The certificate of %s at %s", v.Name, netip.AddrPortFrom(a.Address, v.Port))
-		left, day := v.Till.Sub(now), v.Till.UTC().Format(time.DateOnly)
-		switch {
-		case left < 0:
-			return f.With(Faulty, subject+" expired on "+day)
-		case now.Before(v.From):
-			return f.With(Faulty, subject+" is not valid before "+v.From.UTC().Format(time.DateTime)+" UTC")
-		case left < min(expiryNotice, v.Till.Sub(v.From)/5): // warn later about a short-lived certificate
-			f = f.With(Expiring, subject+" expires on "+day)
-		}
-	}
-	return f
-}
-
 // clientProblem completes the problem of a fault that concerns the clients of an address.
 func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 	p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
@@ -327,7 +310,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
 		p.Remedy = strings.TrimSpace("Remove the address from that machine, and from its network configuration. " + f.Remedy)
 	case f.Check == Certificate:
-		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+" and on each standby."
+		p.Summary, p.Remedy = "A certificate of "+f.Resource+" needs to be renewed", "Renew it, reload the server on "+f.Node+`, and run "crm cluster copy" there.`
 		if f.Verdict == Faulty {
 			p.Severity, p.Summary = problem.Critical, "Clients reject the certificate of "+f.Resource
 		}

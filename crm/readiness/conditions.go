@@ -184,7 +184,11 @@ func (e Evidence) readyCondition(service Outline) forecast.Condition {
 	if worst.Verdict == forecast.AtRisk {
 		return forecast.Condition{Status: forecast.ConditionFalse, Evidence: worst.Cause.String()}
 	}
-	return e.readyByFindings(service, worst)
+	ready := e.readyByFindings(service, worst)
+	if ready.Status == forecast.ConditionTrue && worst.Verdict == forecast.Untested {
+		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: worst.Cause.String()}
+	}
+	return ready
 }
 
 // readyByFindings returns the Ready condition from the standby's checks, given that no open problem endangers the failover s. If
@@ -223,7 +227,7 @@ func (e Evidence) notes(service Outline) (notes []string) {
 
 func (e Evidence) fromFinding(status forecast.ConditionStatus, f Finding, text string) forecast.Condition {
 	age := e.Now.Sub(cmp.Or(f.At, e.Now))
-	return forecast.Condition{Status: status, Evidence: text, Node: f.Node, AgeMS: max(age.Milliseconds(), 0)}
+	return forecast.Condition{Status: status, Evidence: text, Node: f.Node, PortIsOpen: f.PortIsOpen, AgeMS: max(age.Milliseconds(), 0)}
 }
 
 // fromProblem returns a condition with a problem as its evidence, and the age of the finding behind that, if there is one.

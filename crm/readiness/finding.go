@@ -71,7 +71,7 @@ const (
 	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
 	Unreached    Verdict = "unreached"    // a client port does not answer, but an outage is not certain
 	Unsynced     Verdict = "unsynced"     // a standby director gets no copy of the connection table
-	Expiring     Verdict = "expiring"     // a certificate is not valid for much longer
+	Expiring     Verdict = "expiring"     // a certificate is not valid for much longer, or one that may be unused has expired
 	Twinned      Verdict = "twinned"      // a service keeps a separate data directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
 	Overdue      Verdict = "overdue"      // the check itself hangs, or has long had no result
@@ -94,6 +94,10 @@ type Finding struct {
 	// Upgrading describes how the packages differ between two nodes whose files do.
 	Upgrading string `json:",omitempty"`
 	Verdict   Verdict
+	// Confirmed is true for a fault that has lasted long enough to be a problem at once.
+	Confirmed bool `json:",omitempty"`
+	// PortIsOpen is true if a [Reachable] check has seen an open port, and nothing more.
+	PortIsOpen bool `json:",omitempty"`
 	// At is when the check has ended.
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.

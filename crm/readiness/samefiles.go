@@ -60,7 +60,7 @@ func (c *Cluster) Exceptions() (patterns []string) {
 type FileList struct {
 	Resource string
 	Patterns []string
-	// Units has the resource's ID if it is a systemd unit, whose definition names further files.
+	// Units has the resource's ID if it is a systemd unit or a web server, whose definition or configuration names further files.
 	Units []string
 	// Nodes may run the resource. They are in the order of their names.
 	Nodes []string
@@ -82,7 +82,8 @@ func (c *Cluster) FileLists() (lists []FileList) {
 			patterns = append(ReadSetting(r.Meta[SameFiles]).Paths, patterns...)
 		}
 		var units []string
-		if IsUnit(agentOf(r)) && c.hasOneConfiguration(r) && !c.mergedSetting(r).Only {
+		namesFiles := IsUnit(agentOf(r)) || webDirs(agentOf(r)) != nil
+		if namesFiles && c.hasOneConfiguration(r) && !c.mergedSetting(r).Only {
 			units = []string{r.BaseID}
 		}
 		if len(patterns)+len(units) > 0 {

@@ -1,4 +1,5 @@
-// Package pagecheck requests the pages of a site from one server, as a browser would, for the monitors of the agents wordpress and website.
+// Package pagecheck requests the pages of a site from one server, as a browser would, for the monitors of the agents wordpress and website,
+// and for the checks of virtual IPs.
 //
 // It never connects to another machine than the one it is given, wherever a page redirects to. It does not need to trust a
 // certificate, because it sends nothing secret.
@@ -26,6 +27,8 @@ type Site struct {
 	Address string   // HOST:PORT of a web server
 	FPM     string   // the address of a php-fpm pool
 	Docroot string   // where the scripts are; only a pool needs it
+	// UserAgent is sent to a web server; it may be "".
+	UserAgent string
 
 	servedMark, resource string // see [Site.WithHistory]
 }
@@ -101,7 +104,7 @@ func (s Site) requestFPM(ctx context.Context, target *url.URL) (Page, error) {
 
 func (s Site) requestHTTP(ctx context.Context, target *url.URL) (Page, error) {
 	address := s.addressFor(target)
-	r, err := web.Request{URL: target, Address: address, MaxBody: maxPage}.Do(ctx)
+	r, err := web.Request{URL: target, Address: address, UserAgent: s.UserAgent, MaxBody: maxPage}.Do(ctx)
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // without the client's port, which would make each monitor's reason a new one
 	}

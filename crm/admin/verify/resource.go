@@ -55,6 +55,11 @@ func (c *checker) sameFiles(r effective.Resource) {
 }
 
 func (c *checker) clientPorts(r effective.Resource) {
+	for _, list := range c.view.Possible(r.Meta)[readiness.ClientPage] {
+		if _, err := readiness.ParsePages(list); err != nil {
+			c.add(cib.Warning, r.ID, "%s: %v", readiness.ClientPage, err)
+		}
+	}
 	for _, list := range c.view.Possible(r.Meta)[readiness.ClientPorts] {
 		if _, err := readiness.ParsePorts(list); err != nil {
 			c.add(cib.Warning, r.ID, "%s: %v", readiness.ClientPorts, err)

@@ -219,7 +219,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	}
 	a.DisksEqual = readiness.DisksEqual(s)
 	var canFailOver []string
-	for _, part := range (forecast.Forecast{Services: a.Failover}).With(forecast.Ready, forecast.Manual) {
+	for _, part := range (forecast.Forecast{Services: a.Failover}).With(forecast.Ready, forecast.Untested, forecast.Manual) {
 		canFailOver = append(canFailOver, part.Name)
 	}
 	if canFailOver != nil && c.Source.Live() {

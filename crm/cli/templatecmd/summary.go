@@ -84,7 +84,7 @@ func (s *session) awaitServing(ctx context.Context, site template.Site) (c forec
 	defer cancel()
 	wake.Until(waiting, 500*time.Millisecond, func() bool {
 		c = s.conditionsOf(ctx, site)
-		mayStillListen := c.Serving.Status == forecast.ConditionNotChecked && site.ClientPorts != nil
+		mayStillListen := c.Serving.Status == forecast.ConditionNotChecked && !c.Serving.PortIsOpen && site.ClientPorts != nil
 		return !isUnmet(c.Serving) && !mayStillListen
 	})
 	return c

@@ -29,7 +29,7 @@ func Ways(v *effective.View, target string, survivors []string, paired bool) (wa
 	for _, l := range levels {
 		way := forecast.Way{Discredited: s.discredited(l, target)}
 		for _, id := range l.Devices {
-			device := forecast.Device{ID: id}
+			device := forecast.Device{ID: id, Untested: !slices.ContainsFunc(s.variants(id), s.hasSwitched)}
 			for _, d := range s.variants(id) {
 				device.Nodes = append(device.Nodes, d.Nodes...)
 			}

@@ -23,6 +23,8 @@ type Condition struct {
 	Evidence string `json:"evidence"`
 	// Node is the node that saw the evidence. It is absent for evidence from the CIB.
 	Node string `json:"node,omitempty"`
+	// PortIsOpen is true if "serving" is not checked although a port answers, because no real request has.
+	PortIsOpen bool `json:"port_open,omitempty"`
 	// AgeMS is the age of the evidence in milliseconds.
 	AgeMS int64 `json:"age_ms"`
 }

@@ -31,7 +31,7 @@ type Service struct {
 	Node string `json:"node"`
 	// Resources are the IDs of its primitives.
 	Resources []string `json:"resources"`
-	// Verdict is one of "ready", "at-risk" (the failover would be attempted, but may fail), "manual" (it needs a confirmation, as
+	// Verdict is one of "ready", "untested" (as ready, but the fence device has never switched a machine), "at-risk" (the failover would be attempted, but may fail), "manual" (it needs a confirmation, as
 	// configured), "follows" (it goes wherever another program puts the primary), "stays" (the service is not meant to fail
 	// over), "blocked" (it is meant to, but would not) or "unknown".
 	Verdict Verdict `json:"verdict"`
@@ -84,6 +84,8 @@ type Device struct {
 	ID string `json:"id"`
 	// Nodes are the surviving nodes that may run it.
 	Nodes []string `json:"nodes,omitempty"`
+	// Untested is true if it has never switched a machine with its present settings.
+	Untested bool `json:"untested,omitempty"`
 }
 
 // Verdict is the short answer for a service.
@@ -91,13 +93,14 @@ type Verdict string
 
 // The verdicts. Programs read these names.
 const (
-	Ready   Verdict = "ready"
-	AtRisk  Verdict = "at-risk"
-	Manual  Verdict = "manual"
-	Follows Verdict = "follows"
-	Stays   Verdict = "stays"
-	Blocked Verdict = "blocked"
-	Unknown Verdict = "unknown"
+	Ready    Verdict = "ready"
+	Untested Verdict = "untested"
+	AtRisk   Verdict = "at-risk"
+	Manual   Verdict = "manual"
+	Follows  Verdict = "follows"
+	Stays    Verdict = "stays"
+	Blocked  Verdict = "blocked"
+	Unknown  Verdict = "unknown"
 )
 
 // Cause is the reason why a service is not ready to fail over.
@@ -153,6 +156,8 @@ const (
 	DrillFailed Reason = "drill-failed"
 	NodeFault   Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
 
+	DeviceUntested Reason = "fence-device-untested" // Subject
+
 	TooLarge  Reason = "too-large" // the loss was not simulated
 	Unchecked Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
 )
@@ -162,6 +167,8 @@ func (r Reason) Verdict() Verdict {
 	switch r {
 	case "":
 		return Ready
+	case DeviceUntested:
+		return Untested
 	case SingleNode, Confined:
 		return Stays
 	case FollowsPrimary:

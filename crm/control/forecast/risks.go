@@ -28,7 +28,7 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 		for _, p := range open {
 			risk = cmp.Or(risk, s.risk(p))
 		}
-		s.Cause = cmp.Or(risk, s.Cause)
+		s.Cause = cmp.Or(risk, s.Cause, s.untestedDevice())
 		s.Verdict = s.Cause.Reason.Verdict()
 	}
 	return f
@@ -49,7 +49,9 @@ func (f Forecast) Without(resource, node string) Forecast {
 }
 
 // expectsFailover reports whether the forecast is that the failover works.
-func (s Service) expectsFailover() bool { return s.Verdict == Ready || s.Verdict == Manual }
+func (s Service) expectsFailover() bool {
+	return slices.Contains([]Verdict{Ready, Untested, Manual}, s.Verdict)
+}
 
 // ReliesOnCheck reports whether a check matters to the failover. Its arguments are those of [Forecast.Without].
 func (s Service) ReliesOnCheck(resource, node string) bool {
@@ -110,7 +112,7 @@ func (s Service) risk(p problem.Problem) Cause {
 }
 
 func (s Service) machineRisk(p problem.Problem) Cause {
-	if p.Subject == TieBreakerSubject && s.Verdict == Ready {
+	if p.Subject == TieBreakerSubject && (s.Verdict == Ready || s.Verdict == Untested) {
 		return Cause{Reason: TieBreaker, Node: p.SeenBy}
 	}
 	targetsDisk := (p.Subject == "disk" || p.Subject == RunDirSubject) && slices.Contains(p.Nodes, s.To)
@@ -122,6 +124,19 @@ func causeIf(applies bool, c Cause) Cause {
 		return c
 	}
 	return Cause{}
+}
+
+// untestedDevice returns a cause if every way to fence has a device that has never switched a machine. That the device answers
+// questions proves little: its account may only be allowed to look.
+func (s Service) untestedDevice() (cause Cause) {
+	for _, w := range s.Fencing {
+		i := slices.IndexFunc(w.Devices, func(d Device) bool { return d.Untested })
+		if i < 0 {
+			return Cause{}
+		}
+		cause = cmp.Or(cause, Cause{Reason: DeviceUntested, Subject: w.Devices[i].ID})
+	}
+	return cause
 }
 
 // fencingRisk returns a risk if every way to fence has a device that fails its check on a node that may run it.

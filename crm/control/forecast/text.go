@@ -59,6 +59,7 @@ var wordings = map[Reason]wording{
 	Unchecked:     {clause: "a standby check did not finish"},
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
 
+	DeviceUntested: {clause: `SUBJECT has never fenced; try "crm cluster drill --fence"`},
 	FollowsPrimary: {clause: "goes wherever its check passes"},
 }
 
@@ -100,7 +101,7 @@ func (c Cause) Remedy() string {
 }
 
 var verdictWords = map[Verdict]string{
-	Ready: "ready", AtRisk: "at risk", Manual: "manual", Follows: "follows the primary", Stays: "none",
+	Ready: "ready", Untested: "untested", AtRisk: "at risk", Manual: "manual", Follows: "follows the primary", Stays: "none",
 	Blocked: "not possible", Unknown: "not checked",
 }
 
@@ -109,6 +110,8 @@ func (s Service) Outlook() string {
 	switch s.Verdict {
 	case Ready:
 		return "ready" + toNode(s.To) + within(s.Wait())
+	case Untested:
+		return fmt.Sprintf("untested%s (%v)", toNode(s.To), s.Cause)
 	case Manual:
 		return fmt.Sprintf(`manual%s after "stonith_admin --confirm %s" (%v)`, toNode(s.To), s.Node, s.Cause)
 	}
@@ -146,7 +149,7 @@ func Some(names []string) string {
 	return plaintext.Some(names, shown)
 }
 
-var worstFirst = []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Follows, Ready}
+var worstFirst = []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Untested, Follows, Ready}
 
 // Compare puts the worse verdict first.
 func Compare(a, b Service) int {

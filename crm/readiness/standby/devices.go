@@ -117,7 +117,11 @@ func (g *Gate) Fencer(fence Fencer) Fencer {
 		if v != nil {
 			v.cancel()
 		}
-		return fence(ctx, call)
+		res := fence(ctx, call)
+		if call.Switched(res) {
+			g.noteSwitched(call)
+		}
+		return res
 	}
 }
 
@@ -161,11 +165,14 @@ func (in *inspector) recordVerdict(ctx context.Context, d fencing.Device, target
 	}
 }
 
-func (in *inspector) setAttribute(ctx context.Context, node string, change command.AttrChange) {
-	e := command.OwnEntry(command.KindAttrs, in.Node, time.Now())
+// setAttribute changes a transient attribute. If that fails, the next check repeats it.
+func (c Config) setAttribute(ctx context.Context, node string, change command.AttrChange) {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	e := command.OwnEntry(command.KindAttrs, c.Node, time.Now())
 	e.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{change}}
-	reply, err := in.Propose(ctx, e)
+	reply, err := c.Propose(ctx, e)
 	if err = errors.Join(err, reply.Err()); err != nil {
-		in.Log.Warn("cannot record the result of a fence device's check", "node", node, "err", err)
+		c.Log.Warn("cannot record the result of a check", "node", node, "attribute", change.Name, "err", err)
 	}
 }

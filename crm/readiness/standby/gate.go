@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/consensus/wake"
+	"systole/crm/control/fencing"
 	"systole/resources"
 )
 
@@ -36,6 +37,7 @@ type Gate struct {
 	operations []*operation // in progress
 	lastEnded  time.Time    // of an operation
 	current    *validation
+	switched   []fencing.Call // those that have switched a machine, until a round has saved them
 }
 
 // operation is a real operation in progress. Its agent is anyAgent if it is a fencing.

@@ -82,7 +82,7 @@ func socketsOf(a readiness.Address, l *layout) (sockets []socket) {
 // socketOf classifies a listener by how likely it is to serve the clients of thisVIP. vips are all virtual IPs of the cluster.
 func socketOf(l footprint.Listener, thisVIP readiness.VirtualIP, running []readiness.ActiveResource, vips []readiness.VirtualIP) socket {
 	known, _ := servers.Lookup(l.Program)
-	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}, ofProxy: slices.Contains(proxies, l.Program)}
+	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind, Program: l.Program}, ofProxy: slices.Contains(proxies, l.Program)}
 	s.atAddress = l.Blocks(netip.AddrPortFrom(thisVIP.Address, s.Number))
 	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
 		return s // fail2ban would shut out a node that keeps connecting to SSH
@@ -116,7 +116,8 @@ func virtualServices(a readiness.Address) (ports []readiness.Port) {
 		for _, v := range parsed.Virtuals {
 			if v.Addr.Addr() == a.Address && v.Addr.Port() != 0 && v.Protocol != table.SCTP {
 				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared,
-					Forwarded: true, ChecksFrontPage: slices.ContainsFunc(v.Reals, checksFrontPage)})
+					Forwarded: true, ChecksFrontPage: slices.ContainsFunc(v.Reals, checksFrontPage),
+					RealServersAreAsked: slices.ContainsFunc(v.Reals, func(r config.Real) bool { return slices.ContainsFunc(r.Checks, isRealRequest) })})
 			}
 		}
 	}
@@ -174,7 +175,7 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 			continue
 		}
 		if i := slices.IndexFunc(open, func(s socket) bool { return samePort(p)(s.Port) }); i >= 0 {
-			p.Listens, p.Server = true, open[i].Server
+			p.Listens, p.Server, p.Program = true, open[i].Server, open[i].Program
 		}
 		if p.Number == 443 && a.AwaitsTLS && !p.Listens {
 			continue
@@ -246,7 +247,7 @@ func withHistory(before, now []readiness.Port) []readiness.Port {
 			return p.Certainty >= old.Certainty && !(isWebPort(old) && slices.ContainsFunc(before, samePort(p)))
 		})
 		if i := slices.IndexFunc(now, samePort(old)); i >= 0 {
-			all[i].Answered, all[i].Visited, all[i].Page = old.Answered, old.Visited, old.Page
+			all[i].Answered, all[i].Visited = old.Answered, old.Visited
 			all[i].Listened = old.Listened || old.Listens
 		} else if old.Answered && old.Certainty != readiness.Declared && !isReplaced {
 			all = append(all, old)

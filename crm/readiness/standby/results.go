@@ -112,6 +112,8 @@ func (t *resultTable) get(id checkID) (e entry) {
 	return e
 }
 
+func (e entry) isOutage() bool { return e.confirmed && e.fault.Severity == problem.Critical }
+
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
 
 // isMuchSlowerThanUsual reports whether a check is running for much longer than last time. A validation has its own timeout instead.
@@ -168,7 +170,7 @@ func (e *entry) judge(why trigger) {
 	wait := confirmAfter
 	switch {
 	case e.finding.Verdict == readiness.Hung: // always wait, as the machine may just have paused
-	case why == userRequest:
+	case why == userRequest, e.finding.Confirmed:
 		wait = 0
 	case e.finding.Check.OfAddress():
 		wait = warmUp

@@ -44,8 +44,8 @@ const (
 	userRequest                // all checks, and a fault is a problem at once
 )
 
-// request asks for a round now.
-type request struct {
+// roundRequest asks for a round now.
+type roundRequest struct {
 	trigger trigger
 	done    chan struct{}
 }
@@ -53,8 +53,8 @@ type request struct {
 const maxRequests = 64
 
 // requestRound returns a channel that is closed after the round.
-func requestRound(requests chan<- request, why trigger) <-chan struct{} {
-	r := request{why, make(chan struct{})}
+func requestRound(requests chan<- roundRequest, why trigger) <-chan struct{} {
+	r := roundRequest{why, make(chan struct{})}
 	select {
 	case requests <- r:
 	default: // the queue is full: the caller will time out and use the last results
@@ -63,7 +63,7 @@ func requestRound(requests chan<- request, why trigger) <-chan struct{} {
 }
 
 // loop runs the rounds of one group of checks until ctx is done. maxBackoff bounds the pause after a slow round.
-func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff time.Duration, round func(context.Context, trigger)) {
+func (c *Checker) loop(ctx context.Context, requests <-chan roundRequest, maxBackoff time.Duration, round func(context.Context, trigger)) {
 	var lastRoutine, lastRecheck, notBefore time.Time
 	var previous, checked *cib.CIB
 	ticker := time.NewTicker(tick)
@@ -97,7 +97,7 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, maxBackoff 
 }
 
 // serveRequests runs one round for all requests that wait.
-func (c *Checker) serveRequests(ctx context.Context, first request, more <-chan request, round func(context.Context, trigger)) {
+func (c *Checker) serveRequests(ctx context.Context, first roundRequest, more <-chan roundRequest, round func(context.Context, trigger)) {
 	defer close(first.done)
 	for range len(more) {
 		r := <-more
@@ -119,6 +119,7 @@ func (c *Checker) recoverPanic(run func()) {
 
 // standbyRound runs the checks that are due, except for those of this node's addresses.
 func (c *Checker) standbyRound(ctx context.Context, why trigger) {
+	c.publishSwitched(ctx)
 	anyDue := why >= routine || c.lastCIB != c.cfg.CIB()
 	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(why) })
 	if !anyDue {

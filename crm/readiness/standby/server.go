@@ -36,6 +36,7 @@ var (
 	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
 	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
 	visitRoute      = rpc.Route[visitRequest, []client.Answer]{Path: checkPath + "/ask/visit"}
+	tryRoute        = rpc.Route[tryRequest, tryResponse]{Path: checkPath + "/ask/try"}
 	probeRoute      = rpc.Route[probeRequest, probeResponse]{Path: checkPath + "/ask/probe"}
 	standbyRoute    = rpc.Route[standbyRequest, standbyResponse]{Path: checkPath + "/ask/standby"}
 	syncRoute       = rpc.Route[string, bool]{Path: checkPath + "/ask/sync"}
@@ -110,6 +111,7 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 	skewRoute.Mount(mux, c.packageSkew)
 	portsRoute.Mount(mux, c.tcpPorts)
 	visitRoute.Mount(mux, c.visit)
+	tryRoute.Mount(mux, c.try)
 	probeRoute.Mount(mux, c.probePorts)
 	standbyRoute.Mount(mux, c.describeStandby)
 	syncRoute.Mount(mux, receivesSync)
@@ -143,7 +145,8 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	c.results.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
 	r, err := c.report(ctx, struct{}{})
 	for i, f := range r.Findings {
-		if f.Check.OfAddress() && f.Verdict == readiness.Passed && f.At.Before(began) {
+		isGood := f.Verdict == readiness.Passed || f.PortIsOpen
+		if f.Check.OfAddress() && isGood && f.At.Before(began) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
 		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).isMuchSlowerThanUsual() {
 			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")

@@ -1,8 +1,8 @@
 // Package standby periodically checks that this node could take over the resources that run elsewhere.
 //
 // It also probes this node's virtual IPs as a client would. [Checker.Run] has one goroutine for each of the two jobs,
-// and both write their findings to one table. It never starts a resource, and writes to the CIB only that a fence
-// device misreports a node. crm/readiness decides what is checked, and has the DESIGN.md.
+// and both write their findings to one table. It never starts a resource, and writes to the CIB only node attributes:
+// about fence devices, and about pages that fail. crm/readiness decides what is checked, and has the DESIGN.md.
 package standby
 
 import (
@@ -33,6 +33,8 @@ const shutdownTimeout = time.Second
 type Config struct {
 	Node string
 	CIB  func() *cib.CIB
+	// HistoryFile is where to keep what has worked before.
+	HistoryFile string
 	// CatchUp waits until CIB has the change that the user may just have made.
 	CatchUp func(context.Context)
 	// HasLease reports whether this node has a lease, meaning that it is in contact with the leader and its CIB is current.
@@ -72,11 +74,12 @@ type Config struct {
 type Checker struct {
 	cfg      Config
 	results  resultTable
-	requests [groups]chan request
+	requests [groups]chan roundRequest
 	// assigned reports for each group that its checks have been entered in results.
 	assigned   [groups]atomic.Bool
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
+	history    *historyFile
 	attempts   sync.WaitGroup
 
 	// Only the standby rounds use these.
@@ -105,7 +108,9 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, lastDataSearch: &dataSearch{}, requests: [groups]chan request{make(chan request, maxRequests), make(chan request, maxRequests)},
+	warn := func(err error) { cfg.Log.Warn("cannot keep the history of the checks", "err", err) }
+	return &Checker{cfg: cfg, lastDataSearch: &dataSearch{}, requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
+		history:   &historyFile{path: cfg.HistoryFile, warn: warn},
 		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
 }
 

@@ -4,20 +4,18 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/readiness"
 	"systole/crm/readiness/samefiles"
 	"systole/crm/view/lists"
+	"systole/resources/servers"
 )
 
-// This file finds a server's configuration files, and the paths and certificates that they refer to.
+// This file finds a server's configuration files, and the paths that they refer to.
 
 // unreadPackageFiles are the configuration files of a package that its server does not read.
 var unreadPackageFiles = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
@@ -25,9 +23,28 @@ var unreadPackageFiles = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.
 // perMachine are the files of which each machine has its own.
 var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
 
-// Files returns patterns for the files that must be identical on all nodes: those that the unit reads at its start and, for a
-// server that Systole does not know, the configuration files of its package.
-func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
+// Files returns patterns for the files that must be identical on all nodes: those of the unit, and the certificates and keys that
+// the configuration names.
+func (s Server) Files(ctx context.Context) ([]string, error) {
+	c, err := s.configuration(ctx)
+	secrets := lists.Filter(c.paths, func(path string) bool { return s.isCertificateOrKey(path) && !readiness.Covers(perMachine, path) })
+	return lists.SortedSet(slices.Concat(c.unitFiles, slices.DeleteFunc(withTargets(secrets), isInvalidPattern))), err
+}
+
+// withTargets adds where the symbolic links among some paths lead.
+func withTargets(paths []string) (all []string) {
+	for _, path := range paths {
+		all = append(all, path)
+		if _, err := os.Readlink(path); err == nil {
+			all = append(all, samefiles.Resolve(path))
+		}
+	}
+	return all
+}
+
+// unitFiles returns patterns for the files that the unit reads at its start and, for a server that Systole does not know, the
+// configuration files of its package.
+func (s Server) unitFiles(ctx context.Context) ([]string, error) {
 	candidates := slices.Clone(s.unit.Settings)
 	for _, path := range s.unit.Commands {
 		if !isOutput(path) && s.readText(path) != nil {
@@ -42,12 +59,7 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 		}
 		candidates = append(candidates, packages[packaged].Config...)
 	}
-	for _, path := range slices.DeleteFunc(candidates, func(path string) bool { return !s.isPrerequisite(path) || isPackagePath(path) }) {
-		patterns = append(patterns, path)
-		if _, err := os.Readlink(path); err == nil {
-			patterns = append(patterns, samefiles.Resolve(path))
-		}
-	}
+	patterns := withTargets(slices.DeleteFunc(candidates, func(path string) bool { return !s.isPrerequisite(path) || isPackagePath(path) }))
 	return slices.DeleteFunc(lists.SortedSet(patterns), func(path string) bool {
 		unread := readiness.Covers(unreadPackageFiles, path) && path != s.unit.Script
 		return isInvalidPattern(path) || isPackagePath(path) || unread || readiness.Covers(perMachine, path)
@@ -56,12 +68,9 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 
 // Reads returns patterns for all files that the server loads: its configuration, and the files which the configuration names.
 func (s Server) Reads(ctx context.Context) ([]string, error) {
-	files, err := s.Files(ctx)
-	if err != nil {
-		return nil, err
-	}
-	named, _, err := s.configuredPaths(ctx)
-	for _, path := range named {
+	c, err := s.configuration(ctx)
+	files := c.unitFiles
+	for _, path := range c.paths {
 		if info := s.statPrerequisite(path); s.isMissing(path) || info != nil && !info.IsDir() {
 			files = append(files, path, samefiles.Resolve(path))
 		}
@@ -90,24 +99,32 @@ func (s Server) readText(path string) []byte {
 	return samefiles.ReadText(samefiles.Resolve(path))
 }
 
-// configuredPaths returns the absolute paths that the unit and its configuration name, and when the configuration or a
-// certificate in it last changed.
-func (s Server) configuredPaths(ctx context.Context) (paths []string, edited time.Time, _ error) {
-	files, err := s.Files(ctx)
-	if err != nil {
-		return nil, edited, err
+// configuration is what a server's unit and configuration files say.
+type configuration struct {
+	unitFiles []string
+	paths     []string // the absolute paths that they name
+	sites     []Site
+	edited    time.Time // when they, or a certificate in them, last changed
+}
+
+func (s Server) configuration(ctx context.Context) (c configuration, err error) {
+	if c.unitFiles, err = s.unitFiles(ctx); err != nil {
+		return c, err
 	}
-	config := slices.DeleteFunc(slices.Concat(s.Config, files), func(path string) bool { return isInvalidPattern(path) || readiness.Within(path, "/etc/systemd") })
+	config := slices.DeleteFunc(slices.Concat(s.Config, c.unitFiles), func(path string) bool { return isInvalidPattern(path) || readiness.Within(path, "/etc/systemd") })
 	scope := samefiles.Scope{Patterns: config, Except: s.Except}
 	for _, dir := range s.MountPoints {
 		scope.MountPoints = append(scope.MountPoints, samefiles.Resolve(dir))
 	}
-	paths = slices.Concat(s.unit.Commands, s.unit.Places)
+	paths := slices.Concat(s.unit.Commands, s.unit.Places)
 	for _, text := range samefiles.ReadConfiguration(ctx, scope) {
 		if text.Unused {
 			continue
 		}
-		edited = later(edited, text.Modified)
+		c.edited = later(c.edited, text.Modified)
+		if s.Server.Kind == servers.Web {
+			c.sites = append(c.sites, ParseSites(string(text.Contents))...)
+		}
 		if bytes.HasPrefix(text.Contents, []byte("#!")) { // skip scripts, which may create the paths that they name
 			continue
 		}
@@ -120,33 +137,11 @@ func (s Server) configuredPaths(ctx context.Context) (paths []string, edited tim
 	for _, dir := range lists.SortedSet(paths) {
 		paths = append(paths, s.certificatesIn(dir)...)
 	}
-	paths = lists.SortedSet(paths)
-	for _, path := range paths {
-		if info := s.statPrerequisite(path); info != nil && !s.expiry(path).IsZero() {
-			edited = later(edited, info.ModTime())
+	c.paths = lists.SortedSet(paths)
+	for _, path := range c.paths {
+		if info := s.statPrerequisite(path); info != nil && s.certificate(path) != nil {
+			c.edited = later(c.edited, info.ModTime())
 		}
 	}
-	return paths, edited, ctx.Err()
-}
-
-// certificatesIn returns the .pem files of a directory in /etc, for a server that loads all of them, as HAProxy does.
-func (s Server) certificatesIn(dir string) []string {
-	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.statPrerequisite(dir) == nil { // /etc/ssl/certs has only CAs
-		return nil
-	}
-	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing
-	return files
-}
-
-// expiry returns when the first certificate in a file expires; zero if it has none, or is a list of authorities.
-func (s Server) expiry(path string) time.Time {
-	if name := filepath.Base(path); strings.HasPrefix(name, "ca-") || filepath.Ext(name) == ".so" || readiness.Within(path, "/var/log") {
-		return time.Time{}
-	}
-	for block, rest := pem.Decode(s.readText(path)); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return certificate.NotAfter
-		}
-	}
-	return time.Time{}
+	return c, ctx.Err()
 }

@@ -23,23 +23,19 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file finds what a standby lacks compared with the active node: files, certificates, permissions and disk space.
+// This file finds what a standby lacks compared with the active node: files, permissions and disk space.
 
-const (
-	// expiresSoon is how close to its expiry a certificate is reported. A node that renews its own does so well before that.
-	expiresSoon  = 7 * 24 * time.Hour
-	minFreeBytes = 1 << 20
-)
+const minFreeBytes = 1 << 20
 
 // Lacks lists what this machine lacks, given there, the server's usage on the node named active. Each result is a clause that
 // completes the sentence "On NODE, ...". A path counts only if this machine's own configuration names it too.
 func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
-	named, edited, err := s.configuredPaths(ctx)
+	c, err := s.configuration(ctx)
 	if err != nil {
 		return nil, err
 	}
 	wanted := slices.DeleteFunc(slices.Clone(there.Paths), func(path string) bool {
-		return !slices.ContainsFunc(named, func(own string) bool { return own == path || filepath.Dir(own) == path })
+		return !slices.ContainsFunc(c.paths, func(own string) bool { return own == path || filepath.Dir(own) == path })
 	})
 	for _, p := range there.Programs {
 		if !s.Runs {
@@ -54,15 +50,10 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 			lacks = append(lacks, fmt.Sprintf("%s is empty, but %s has a file system mounted there", dir, active))
 		}
 	}
-	for _, path := range named {
-		if theirs, isCertificate := there.Expiry[path]; isCertificate && isOutdated(s.expiry(path), theirs) {
-			lacks = append(lacks, fmt.Sprintf("the certificate %s is valid only until %s, but %s has a newer one", path, s.expiry(path).Format(time.DateOnly), active))
-		}
-	}
 	if own := s.accountsChecksum(ctx); own != "" && there.Accounts != "" && own != there.Accounts {
 		lacks = append(lacks, fmt.Sprintf("%s has other users or passwords than on %s", s.Server.Title, active))
 	}
-	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.runningCode().Newest)}, there) {
+	if s.Runs && missedReload(Usage{Edited: c.edited, Loaded: later(s.unit.Changed, s.runningCode().Newest)}, there) {
 		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
 	}
 	return slices.Concat(lacks, s.restrictedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
@@ -83,11 +74,6 @@ func isEmpty(dir string) bool {
 	defer f.Close()
 	_, err = f.Readdirnames(1)
 	return err == io.EOF
-}
-
-// isOutdated reports whether the local certificate expires soon, while the active node's is valid for ten times as long.
-func isOutdated(own, theirs time.Time) bool {
-	return !own.IsZero() && own.Before(theirs) && time.Until(own) < min(expiresSoon, time.Until(theirs)/10)
 }
 
 // missedReload reports whether the configuration has changed on both nodes, but only the active node's server has reloaded it.

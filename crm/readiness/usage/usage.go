@@ -26,9 +26,7 @@ type Usage struct {
 	// Paths are the existing files and directories that its unit or its configuration names.
 	Paths []string
 	// Mounts are those Paths that are mount points and are not empty.
-	Mounts []string
-	// Expiry has the expiry time of each certificate file, by path.
-	Expiry   map[string]time.Time
+	Mounts   []string
 	Programs []Program
 	// Access has the permissions of the directories among the paths. Groups has the groups of the server's users.
 	Access map[string]Access
@@ -130,22 +128,19 @@ func isOutput(path string) bool {
 
 // Usage collects what a server that runs here uses.
 func (s Server) Usage(ctx context.Context) (u Usage, err error) {
-	named, edited, err := s.configuredPaths(ctx)
+	c, err := s.configuration(ctx)
 	if err != nil {
 		return u, err
 	}
 	code := s.runningCode()
-	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accountsChecksum(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
-	for _, path := range named {
+	u = Usage{Accounts: s.accountsChecksum(ctx), Edited: c.edited, Loaded: later(s.unit.Changed, code.Newest)}
+	for _, path := range c.paths {
 		switch info := s.statPrerequisite(path); {
 		case info == nil: // absent, or not needed for a start
 		case info.IsDir(), info.Mode().IsRegular() && !isOutput(path):
 			u.Paths = append(u.Paths, path)
 		default: // the server creates this file or socket, so only its directory must exist
 			u.Paths = append(u.Paths, filepath.Dir(path))
-		}
-		if end := s.expiry(path); !end.IsZero() {
-			u.Expiry[path] = end
 		}
 	}
 	u.Paths = lists.SortedSet(u.Paths)

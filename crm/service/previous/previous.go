@@ -6,12 +6,19 @@ import (
 	"errors"
 	"fmt"
 
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 )
 
 // ErrUnknownRequest means that a node still runs release 1.4.0, which lacks a request.
 var ErrUnknownRequest = errors.New("runs an older release of Systole")
+
+// LacksRequest reports whether an error of crm/service/rpc means that the node does not know the request.
+func LacksRequest(err error) bool {
+	refusal, isRefusal := errors.AsType[*api.Error](err)
+	return isRefusal && refusal.Code == api.CodeProtocol
+}
 
 // riskEdition is the number by which release 1.4.0 knows the table of crm/control/risk.
 const riskEdition = 2

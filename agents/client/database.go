@@ -1,0 +1,119 @@
+package client
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"runtime"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/lib/pq"
+	"golang.org/x/sys/unix"
+)
+
+// This file asks a database on this machine whether it has room for another client. Both kinds keep their last connections for
+// administrators, and tell others only after a login that none is left. So it logs in through the server's socket as the
+// distributions' own scripts do, which needs no password and leaves no failed login in the log.
+
+var (
+	// postgresSockets is the directory of PostgreSQL's sockets. /tmp is left out, because anybody can put one there.
+	postgresSockets = "/run/postgresql"
+	mysqlSockets    = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock"}
+)
+
+func askPostgreSQL(ctx context.Context, port uint16) error {
+	const freeConnections = `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend')`
+	socket := fmt.Sprint(postgresSockets, "/.s.PGSQL.", port)
+	info, err := os.Stat(socket)
+	if err != nil {
+		return errors.New("the server has no socket in " + postgresSockets)
+	}
+	uid := info.Sys().(*syscall.Stat_t).Uid
+	owner, err := user.LookupId(strconv.Itoa(int(uid)))
+	if err != nil {
+		return err
+	}
+	connector, err := pq.NewConnectorConfig(pq.Config{Host: postgresSockets, Port: port, User: owner.Username, Database: "postgres",
+		SSLMode: pq.SSLModeDisable, ApplicationName: "systole-check"})
+	if err != nil {
+		return err
+	}
+	connector.Dialer(ownerDialer{ctx, socket, uid})
+	return requireRoom(ctx, connector, freeConnections)
+}
+
+func askMySQL(ctx context.Context, port uint16) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil { // the driver trusts the length of the server's packets
+			err = fmt.Errorf("the server has sent a malformed packet (%v)", cause)
+		}
+	}()
+	for _, socket := range mysqlSockets {
+		if _, err := os.Stat(socket); err != nil {
+			continue
+		}
+		c := mysql.NewConfig()
+		c.Logger, c.User, c.Net, c.Addr = &mysql.NopLogger{}, "root", "unix", socket
+		connector, err := mysql.NewConnector(c)
+		if err != nil {
+			return err
+		}
+		// The socket may be that of another server on this machine, which then returns no row.
+		return requireRoom(ctx, connector, fmt.Sprint(
+			"SELECT CAST(@@max_connections AS SIGNED) - (SELECT COUNT(*) - 1 FROM information_schema.processlist WHERE command <> 'Daemon') FROM DUAL WHERE @@port = ", port))
+	}
+	return errors.New("the server has no socket at " + mysqlSockets[0])
+}
+
+// requireRoom runs a query for the number of connections that are left for ordinary clients.
+func requireRoom(ctx context.Context, connector driver.Connector, query string) error {
+	db := sql.OpenDB(connector)
+	defer db.Close()
+	var free int
+	if err := db.QueryRowContext(ctx, query).Scan(&free); err != nil {
+		return err
+	}
+	if free <= 0 {
+		return errors.New("it admits no new client, because max_connections is used up")
+	}
+	return nil
+}
+
+// ownerDialer connects to a socket as the user who owns it, for PostgreSQL's peer authentication.
+type ownerDialer struct {
+	ctx    context.Context
+	socket string
+	uid    uint32
+}
+
+func (d ownerDialer) DialTimeout(_, _ string, _ time.Duration) (net.Conn, error) {
+	return d.Dial("", "")
+}
+
+func (d ownerDialer) Dial(_, _ string) (conn net.Conn, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // never unlocked, so that the thread with the other user ends with this goroutine
+		const unchanged = ^uintptr(0)
+		if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, unchanged, uintptr(d.uid), unchanged); errno != 0 { // unix.Setresuid would change all threads
+			err = errno
+			return
+		}
+		conn, err = net.Dial("unix", d.socket)
+	}()
+	<-done
+	if err == nil {
+		context.AfterFunc(d.ctx, func() { conn.Close() }) // the driver does not end a login that hangs
+	}
+	return conn, err
+}

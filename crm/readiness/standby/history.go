@@ -1,0 +1,130 @@
+package standby
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"systole/crm/view/lists"
+)
+
+// This file keeps what has worked before on disk, so that neither a reload nor a reboot makes an outage look like a site that never
+// worked. Every node has a copy: the holder of an address hands its history to the standbys.
+
+// maxWorked bounds the requests that are remembered for one address. The oldest are forgotten.
+const maxWorked = 256
+
+// addressHistory is what the cluster has learned about one virtual IP.
+type addressHistory struct {
+	Address netip.Addr
+	// Worked has the URLs of the requests that have worked on some node.
+	Worked []string
+	// Routed is true if a node has had a default route for the address.
+	Routed bool
+	// Closed has the finding about each standby whose firewall would turn the clients away.
+	Closed map[string]string
+	// Moves are when the address was last sent away because its pages failed.
+	Moves []time.Time
+}
+
+func (h *addressHistory) addWorked(urls ...string) {
+	h.Worked = append(h.Worked, lists.Filter(urls, func(url string) bool { return !slices.Contains(h.Worked, url) })...)
+	h.Worked = h.Worked[max(0, len(h.Worked)-maxWorked):]
+}
+
+func (h *addressHistory) setClosed(node, finding string) {
+	switch {
+	case finding == "":
+		delete(h.Closed, node)
+	case h.Closed == nil:
+		h.Closed = map[string]string{node: finding}
+	default:
+		h.Closed[node] = finding
+	}
+}
+
+func (h addressHistory) clone() addressHistory {
+	h.Worked, h.Closed, h.Moves = slices.Clone(h.Worked), maps.Clone(h.Closed), slices.Clone(h.Moves)
+	return h
+}
+
+// history is the contents of the file. Later releases must be able to read it.
+type history struct {
+	Addresses map[string]addressHistory // by resource
+	// Switched has the attributes of the fence devices with which this node has switched a machine.
+	Switched map[string]string
+}
+
+// historyFile is safe for concurrent use. Without a path, it keeps the history only in memory.
+type historyFile struct {
+	path string
+	warn func(error)
+
+	mu    sync.Mutex // guards the following
+	saved *history   // nil until the file has been read
+}
+
+// update calls change with a copy of the history, and saves and returns the result. The caller must not change that.
+func (f *historyFile) update(change func(*history)) history {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.saved == nil {
+		f.saved = f.load()
+	}
+	next := history{Addresses: maps.Clone(f.saved.Addresses), Switched: maps.Clone(f.saved.Switched)}
+	change(&next)
+	if !reflect.DeepEqual(next, *f.saved) {
+		f.saved = &next
+		if err := f.save(); err != nil {
+			f.warn(err)
+		}
+	}
+	return next
+}
+
+// updateAddress is update for one virtual IP. Its history begins anew if the resource has got another address.
+func (f *historyFile) updateAddress(resource string, address netip.Addr, change func(*addressHistory)) addressHistory {
+	return f.update(func(all *history) {
+		one := all.Addresses[resource].clone()
+		if one.Address != address {
+			one = addressHistory{Address: address}
+		}
+		change(&one)
+		all.Addresses[resource] = one
+	}).Addresses[resource]
+}
+
+func (f *historyFile) load() *history {
+	var h history
+	text, err := os.ReadFile(f.path)
+	if err == nil {
+		err = json.Unmarshal(text, &h)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		f.warn(err)
+	}
+	loaded := history{Addresses: map[string]addressHistory{}, Switched: map[string]string{}}
+	maps.Copy(loaded.Addresses, h.Addresses)
+	maps.Copy(loaded.Switched, h.Switched)
+	return &loaded
+}
+
+func (f *historyFile) save() error {
+	if f.path == "" {
+		return nil
+	}
+	text, err := json.Marshal(f.saved)
+	if err != nil {
+		return err
+	}
+	return renameio.WriteFile(f.path, text, 0o600)
+}

@@ -1,0 +1,46 @@
+package standby
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"systole/agents/footprint"
+	"systole/crm/readiness"
+)
+
+// This file checks the machine that has a virtual IP for the faults that only clients from outside would meet.
+
+// routeMakers are the agents that may add or remove a default route as part of a service.
+var routeMakers = []string{"Route", "notify", "script"}
+
+// lacksRoute reports whether this node has no default route, although some node has had one for the address.
+func (h *localAddress) lacksRoute() bool {
+	if footprint.HasDefaultRoute(h.Address.Address) {
+		h.remember(func(past *addressHistory) { past.Routed = true })
+		return false
+	}
+	return h.recall().Routed && !h.layout().makesRoutes
+}
+
+// inspectHost updates h.host. While it is in doubt, it watches for real clients.
+func (h *localAddress) inspectHost(ctx context.Context) {
+	standbyHasRoute := slices.ContainsFunc(slices.Collect(maps.Values(h.standbys)), func(s standbyState) bool { return s.routed })
+	past := h.remember(func(past *addressHistory) {
+		past.Routed = past.Routed || standbyHasRoute
+		if h.Prober != "" { // its probes show a closed port themselves
+			delete(past.Closed, h.Node)
+		}
+	})
+	now := readiness.Host{LacksRoute: h.lacksRoute(), StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
+	if isSameDoubt := now.IsInDoubt() && now.LacksRoute == h.host.LacksRoute; isSameDoubt {
+		now.HasClients = h.host.HasClients
+	}
+	if now.IsInDoubt() {
+		now.HasClients = slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Certainty >= readiness.Likely && h.hasClients(ctx, p) })
+	}
+	if isMeant := now.LacksRoute && now.HasClients && h.Standbys != nil && !standbyHasRoute; isMeant { // no node has one, and clients are served
+		h.remember(func(past *addressHistory) { past.Routed = false })
+	}
+	h.host = now
+}

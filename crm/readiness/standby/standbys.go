@@ -1,0 +1,139 @@
+package standby
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/agents/client"
+	"systole/crm/readiness"
+	"systole/crm/view/lists"
+)
+
+// This file has the holder of a virtual IP find out whether a standby would serve the clients.
+
+// standbyState is what the last inspection has shown of a standby.
+type standbyState struct {
+	// passes is true if all pages that have ever worked were seen to work there. fails is true if one was seen to fail.
+	passes, fails bool
+	routed        bool // it has a default route
+	// closed is the finding that its firewall would turn clients away, or "". It means nothing unless probed is true.
+	closed string
+	probed bool
+}
+
+// inspectStandbys inspects all standbys, and hands them what has been learned.
+func (h *localAddress) inspectStandbys(ctx context.Context, record func(readiness.Finding)) {
+	before, states := h.recall(), make([]standbyState, len(h.Standbys))
+	var running sync.WaitGroup
+	for i, s := range h.Standbys {
+		running.Go(func() {
+			var f readiness.Finding
+			f, states[i] = h.inspectStandby(ctx, s)
+			record(h.checkSync(ctx, s, f))
+		})
+	}
+	running.Wait()
+	h.standbys = map[string]standbyState{}
+	after := h.remember(func(past *addressHistory) {
+		for i, s := range h.Standbys {
+			h.standbys[s.Node] = states[i]
+			if states[i].probed {
+				past.setClosed(s.Node, states[i].closed)
+			}
+		}
+	})
+	if !reflect.DeepEqual(before, after) {
+		h.handOver(ctx, after)
+	}
+}
+
+// inspectStandby probes a standby at its own address, on the ports that clients use here, and has it send itself their requests.
+func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) (_ readiness.Finding, state standbyState) {
+	f := readiness.Finding{Key: h.id(readiness.Ports, "").Key, Node: h.Node, Peer: s.Node}
+	there, err := h.standbyPorts(ctx, s)
+	switch {
+	case err != nil:
+		return f.With(readiness.Unanswered, err.Error()), state
+	case !there.Own.IsValid() && there.Ports != nil:
+		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which has no address of its own in that network"), state
+	}
+	if state, err = h.visitStandby(ctx, s, there.Ports); err != nil {
+		return f.With(readiness.Unanswered, err.Error()), state
+	}
+	f = h.JudgeStandby(s, there.Ports)
+	state.probed = f.Verdict.Concludes()
+	if f.Verdict == readiness.Faulty && slices.ContainsFunc(there.Ports, readiness.StandbyObservation.IsClosed) {
+		state.closed, state.passes = f.Detail, false
+	}
+	return f, state
+}
+
+func (h *localAddress) standbyPorts(ctx context.Context, s readiness.Standby) (standbyResponse, error) {
+	req := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}
+	req.Ports = lists.Filter(h.ports, func(p readiness.Port) bool {
+		return p.Certainty == readiness.Declared || p.Certainty == readiness.Likely && (p.Answered || p.Visited)
+	})
+	req.Questions = make([]client.Question, len(req.Ports))
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
+	defer cancel()
+	there, err := standbyRoute.Local(h.cfg.Node, h.describeStandby).Ask(ctx, h.cfg.Peers, s.Node, req)
+	if err != nil || !there.Own.IsValid() {
+		return there, err
+	}
+	var running sync.WaitGroup
+	for i := range there.Ports {
+		if o := &there.Ports[i]; !o.UDP || o.CoversOwn {
+			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, probeTarget{s.Node, there.Own, there.Limited}, o.Port) })
+		}
+	}
+	running.Wait()
+	return there, nil
+}
+
+// visitStandby has a standby send the requests to its own servers, and notes their faults in ports.
+func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, ports []readiness.StandbyObservation) (state standbyState, _ error) {
+	past := h.recall()
+	portOf := func(v *visit) int {
+		return slices.IndexFunc(ports, func(o readiness.StandbyObservation) bool {
+			return o.Number == v.Port && !o.UDP && o.CoversOwn && o.CoversAddress
+		})
+	}
+	req := tryRequest{Resource: h.Resource, Own: true, History: &past}
+	state.passes = true
+	var asked []*visit
+	for _, v := range h.visits {
+		hasWorked := slices.Contains(past.Worked, v.url)
+		if canAsk := s.Warm && !v.viaProber && portOf(v) >= 0 && (hasWorked || !v.guessed); canAsk {
+			asked, req.Requests = append(asked, v), append(req.Requests, v.Request)
+		} else if hasWorked && v.IsPage() {
+			state.passes = false
+		}
+	}
+	got, err := h.tryFrom(ctx, s.Node, req)
+	if err != nil || got.Results == nil {
+		return standbyState{routed: got.Routed}, err
+	}
+	state.routed = got.Routed
+	for i, result := range got.Results {
+		v, o := asked[i], &ports[portOf(asked[i])]
+		hasWorked := slices.Contains(past.Worked, v.url)
+		switch c := result.Certificate; {
+		case c != nil && hasWorked && h.isEvidence(v.Request) && !validityOf(v.Request, c, h.Address.Address).IsValidAt(time.Now()):
+			o.Fault = "has a certificate that has expired or is not valid yet"
+		case v.Protocol == client.Handshake:
+			continue
+		case worksNow(v.Request, result):
+			h.remember(func(past *addressHistory) { past.addWorked(v.url) })
+			continue
+		case !hasWorked:
+			continue
+		case !result.Busy:
+			o.Fault = "fails at " + v.url + ": " + result.Fault
+		}
+		state.passes, state.fails = false, state.fails || o.Fault != ""
+	}
+	return state, nil
+}
