@@ -251,7 +251,7 @@ explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES
 chaos: build demo-tool ## real daemons in namespaces under seeded faults, with checks at rest between them (SEED= TIME=60s PAIR=1 D=2s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME) $(if $(PAIR),--pair) $(if $(D),--detect-within $(D))
 
-oracle: build ## break sites at random; crm health must not say OK unless a client is served, also after a power cut (SEED= COUNT=100; root)
+oracle: build ## break sites at random; within a minute, a client must be served or crm health be critical, also after a power cut (SEED= COUNT=100; root)
 	SYSTOLE_ORACLE_SEED=$(SEED) SYSTOLE_ORACLE_COUNT=$(if $(filter file,$(origin COUNT)),100,$(COUNT)) \
 		$(call suite,./integration/namespaces/oracle,-v -timeout 0 -run TestOracle)
 

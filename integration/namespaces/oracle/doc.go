@@ -1,3 +1,3 @@
 // Package oracle has the tests that hold crm health to its promise: OK means that clients are served, and that a failover would work.
-// They set up the templates vip, service and lvs-pair on pairs in namespaces, and use only the programs. They need root.
+// They set up web sites and a database with the templates vip, service and lvs-pair on pairs in namespaces, and use only the programs. They need root.
 package oracle

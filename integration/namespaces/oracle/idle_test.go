@@ -62,7 +62,7 @@ func TestIdleCost(t *testing.T) {
 
 func idle(t *testing.T) {
 	s := newSite(t, vip, "")
-	time.Sleep(quickDelay)
+	time.Sleep(alarmDelay)
 	before := s.daemonTime()
 	time.Sleep(idleTime)
 	t.Logf("cost: %d", s.daemonTime()-before)

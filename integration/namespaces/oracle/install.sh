@@ -22,6 +22,7 @@ ln -s ../local.service etc/systemd/system/multi-user.target.wants
 cat >etc/rc.local <<END
 mount -o remount,size=32M /run
 mount --bind /var/pages /srv/pages
+ip route replace default via 10.77.0.1
 END
 
 echo hello >var/pages/index.html
@@ -41,5 +42,6 @@ http {
 		root /srv/pages;
 		location /up/ { alias /srv/uploads/; client_body_temp_path /srv/uploads/tmp; dav_methods PUT; }
 	}
+	include /etc/nginx/*.site;
 }
 END

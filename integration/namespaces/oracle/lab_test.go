@@ -46,7 +46,7 @@ func programs(t *testing.T, install func(dir string) error) string {
 	if err := exec.Command("unshare", "--mount", "--net", "true").Run(); err != nil {
 		t.Skip("needs root, and to make namespaces")
 	}
-	for _, program := range []string{"systemd-nspawn", "dbus-daemon", "linux.uml", "nginx", "iptables", "ufw", "logrotate"} {
+	for _, program := range []string{"systemd-nspawn", "dbus-daemon", "linux.uml", "nginx", "iptables", "ufw", "logrotate", "php", "pg_createcluster"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
 		}
@@ -66,7 +66,7 @@ func programs(t *testing.T, install func(dir string) error) string {
 func built(t *testing.T) string { return programs(t, nscluster.Programs) }
 
 // isolate runs body as a subtest in a process and a lab of its own, and returns the output. It is safe for concurrent use.
-func isolate(t *testing.T, name, dir string, k template, body func(*testing.T)) (output string) {
+func isolate(t *testing.T, name, dir string, k siteKind, body func(*testing.T)) (output string) {
 	t.Run(name, func(t *testing.T) {
 		if inLab() {
 			body(t)

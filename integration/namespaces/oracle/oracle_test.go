@@ -18,41 +18,40 @@ const (
 )
 
 const (
-	// quickDelay is the time within which crm health must know the quick evidence, without --check.
-	quickDelay = time.Minute
+	// alarmDelay is the time within which the client must be served again, or crm health be critical.
+	alarmDelay = time.Minute
 	// reactionTime lets the cluster restart or move what has failed.
 	reactionTime = 10 * time.Second
-	// failoverTimeout is how long the client waits after a power cut. Most failovers take a fifth of it.
-	failoverTimeout = 25 * time.Second
-	// drawsPerSite and maxSites decide how many sites of each template run at once. A draw mostly waits.
-	drawsPerSite, maxSites = 7, 6
+	// failoverTime is how long the client waits after a power cut. Most failovers take a fifth of it.
+	failoverTime = 25 * time.Second
+	// drawsPerSite and maxSites decide how many sites of each kind run at once. A draw mostly waits.
+	drawsPerSite, maxSites = 10, 3
 )
 
 // outcome is what a draw has shown.
 type outcome string
 
 const (
-	caught     outcome = "caught"      // harmful, and health was not OK
-	missed     outcome = "missed"      // harmful, and health was OK
-	falseAlarm outcome = "false alarm" // harmless to this client and this failover, and health was not OK
-	harmless   outcome = "harmless"    // harmless, and health was OK
+	survived   outcome = "survived"    // the client was served again by itself, also after the power cut
+	critical   outcome = "critical"    // the client was not served, and health was critical in time
+	warned     outcome = "warned"      // the failover did not work, and health had not been OK
+	missed     outcome = "missed"      // a rule was broken
+	falseAlarm outcome = "false alarm" // the client was served throughout, and health was critical
 	repaired   outcome = "OK after repair"
 )
 
-// TestOracle breaks sites at random. Health must never be OK while the client is not served, or would not be after a power cut of the
-// active machine. It must be OK again after the repair, and after crm resource cleanup if it asks for that.
+// TestOracle breaks sites at random, one draw after the other on the same pair. A draw has one fault, or a second on top of it, and may
+// reload the daemons during an outage. If the client is still served, it ends with a power cut of the active machine.
 //
 // These are the rules:
-//   - crm health --check must know of a fault at once, and again after reactionTime. Then the other machine must know too.
-//   - In some draws, plain crm health comes first instead. Within quickDelay it must know of an outage that a handshake or a monitor shows.
-//     It learns of the rest, and of the standby, only in a round that comes every few minutes.
-//   - A full or read-only disk other than /run is always drawn so, because the standby checks do not measure it.
-//   - A client counts as not served if its visits fail both before and after the command. The cluster may be repairing something.
-//   - An OK is held to the failover only if the address has not moved since.
-//   - A false alarm is counted, but fails nothing: a typo on the active machine deserves a warning, although this failover works.
+//   - After each of those steps, the client is served or plain crm health is critical, within alarmDelay. A reload gets no such time.
+//   - If the power cut leaves the client unserved, crm health --check has not been OK before it. Plain health hears of a standby's
+//     fault only in a round that comes every few minutes.
+//   - Health is OK again after the repair, and after crm resource cleanup if it asks for that.
+//   - A false alarm is counted, but fails nothing: an expired certificate may be on its way out.
 func TestOracle(t *testing.T) {
 	t.Parallel()
-	dir, draws := built(t), map[template][]draw{}
+	dir, draws := built(t), map[siteKind][]draw{}
 	first, count := setting(t, seedEnv, "1"), setting(t, countEnv, defaultCount())
 	for seed := first; seed < first+count; seed++ {
 		d := newDraw(seed)
@@ -74,18 +73,18 @@ func TestOracle(t *testing.T) {
 	}
 	counts := map[outcome]int{}
 	for output := range outputs {
-		for _, o := range []outcome{caught, missed, falseAlarm, harmless, repaired} {
+		for _, o := range []outcome{survived, critical, warned, missed, falseAlarm, repaired} {
 			counts[o] += strings.Count(output, "["+string(o)+"]")
 		}
 	}
-	t.Logf("%d draws: %d harmful (%d caught, %d missed), %d harmless (%d false alarms), %d OK after repair", count,
-		counts[caught]+counts[missed], counts[caught], counts[missed], counts[harmless]+counts[falseAlarm], counts[falseAlarm], counts[repaired])
+	t.Logf("%d draws: %d survived, %d critical, %d warned of a failover that failed, %d missed, %d false alarms; %d OK after repair", count,
+		counts[survived], counts[critical], counts[warned], counts[missed], counts[falseAlarm], counts[repaired])
 }
 
 // defaultCount leaves the third seed, whose lvs-pair needs a slow kernel of its own, to a long test.
 func defaultCount() string {
 	if isLong() {
-		return "5"
+		return "8"
 	}
 	return "2"
 }
@@ -93,26 +92,30 @@ func defaultCount() string {
 // draw is everything that a seed decides.
 type draw struct {
 	seed    int
-	site    template
-	kind    string
-	fault   fault
-	on      victims
-	command string // plain or check
-	asked   int    // which machine of the pair runs it
+	site    siteKind
+	strikes []strike
+	reloads bool
+	asked   int // which machine of the pair is asked for the health
+}
+
+// strike is a fault on some machines.
+type strike struct {
+	kind string
+	fault
+	on victims
 }
 
 func newDraw(seed int) draw {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
-	turns := []template{service, vip, service, lvsPair, vip} // directors have the fewest faults
-	d := draw{seed: seed, site: turns[seed%len(turns)], command: check, asked: r.IntN(2)}
-	for !slices.Contains(d.fault.sites, d.site) {
-		d.kind = pick(r, slices.Sorted(maps.Keys(faults)))
-		d.fault = pick(r, faults[d.kind])
-	}
-	d.on = pick(r, d.fault.on)
-	mayWait := d.fault.evidence == quick && d.on != standby
-	if d.fault.evidence == monitored || mayWait && r.IntN(2) == 0 {
-		d.command = plain
+	turns := []siteKind{vip, shop, service, lvsPair, database, shop, service, shop} // by the number of their faults
+	d := draw{seed: seed, site: turns[seed%len(turns)], reloads: r.IntN(2) == 0, asked: r.IntN(2)}
+	for count := pick(r, []int{1, 1, 2}); len(d.strikes) < count; {
+		kind := pick(r, slices.Sorted(maps.Keys(faults)))
+		f := pick(r, faults[kind])
+		isNewKind := d.strikes == nil || d.strikes[0].kind != kind
+		if isNewKind && slices.Contains(f.sites, d.site) {
+			d.strikes = append(d.strikes, strike{kind, f, pick(r, f.on)})
+		}
 	}
 	return d
 }
@@ -120,7 +123,11 @@ func newDraw(seed int) draw {
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
 func (d draw) String() string {
-	return fmt.Sprintf("make oracle SEED=%d COUNT=1 (%s: %s %s on %s; %s)", d.seed, d.site, d.kind, d.fault.name, d.on, d.command)
+	var steps []string
+	for _, s := range d.strikes {
+		steps = append(steps, fmt.Sprintf("%s %s on %s", s.kind, s.name, s.on))
+	}
+	return fmt.Sprintf("make oracle SEED=%d COUNT=1 (%s: %s)", d.seed, d.site, strings.Join(steps, ", then "))
 }
 
 // playAll uses one site for as long as it can be repaired.
@@ -144,27 +151,36 @@ func playAll(t *testing.T, draws []draw) {
 // play breaks the site, judges its health, and reports whether the repair has worked.
 func (s *site) play(d draw) bool {
 	s.t.Log(d)
-	struck := s.machines(d.on)
-	for _, m := range struck {
-		m.run(d.fault.cause)
-	}
-	var seen []observation
-	asked := s.pair[d.asked]
-	if d.command == check {
-		seen = append(seen, s.observe(asked, check))
+	var repairs []func()
+	var last observation
+	for i, strike := range d.strikes {
+		struck := s.machines(strike.on)
+		for _, m := range struck {
+			if out, err := m.try(strike.cause); err != nil && i == 0 { // the first fault may have removed what the second would break
+				s.t.Fatalf("%s# %s\n%s", m.Name, strike.cause, describe(out, err))
+			}
+		}
+		if strike.kind == "database" { // its settings move with it
+			struck = s.pair
+		}
+		repairs = append(repairs, func() {
+			for _, m := range struck {
+				m.run("set +e\n" + strike.repair + "\ntrue")
+			}
+		})
 		time.Sleep(reactionTime)
-	} else if o := s.awaitAlarm(asked); o.outage != nil {
-		seen = append(seen, o)
+		if last = s.awaitAlarm(s.pair[d.asked], alarmDelay-reactionTime); last.isSilentOutage() {
+			break
+		}
 	}
-	seen = append(seen, s.observe(asked, check), s.observe(s.pair[1-d.asked], plain))
-	var failover error
-	if seen[len(seen)-1].outage == nil {
-		failover = s.cutPower()
+	result, evidence := s.judge(d, last)
+	if result == missed {
+		s.t.Fail()
 	}
-	s.judge(d, seen, failover)
+	s.t.Logf("[%s] %v\n%s", result, d, evidence)
 
-	for _, m := range struck {
-		m.run("set +e\n" + d.fault.repair + "\ntrue")
+	for _, repair := range slices.Backward(repairs) {
+		repair()
 	}
 	began := time.Now()
 	a := s.awaitOK()
@@ -184,15 +200,49 @@ func (s *site) machines(on victims) []*machine {
 	}[on]
 }
 
+// judge takes the last step of a draw: a reload during an outage, or else a power cut. It returns the outcome and its evidence.
+func (s *site) judge(d draw, now observation) (outcome, string) {
+	asked := s.pair[d.asked]
+	if now.outage != nil && now.critical && d.reloads && s.kind != lvsPair {
+		for _, m := range s.pair {
+			m.run("systemctl reload systoled")
+			s.awaitPair()
+		}
+		now = s.observe(asked, plain)
+	}
+	switch {
+	case now.isSilentOutage():
+		return missed, now.String()
+	case now.outage != nil:
+		return critical, now.headline()
+	}
+	before := s.observe(asked, check)
+	after := s.cutPower()
+	switch {
+	case after.isSilentOutage():
+		return missed, "after the power cut, " + after.String()
+	case after.outage != nil && before.ok:
+		return missed, "after the power cut, " + after.String() + "\nbefore it, " + before.text
+	case after.outage != nil:
+		return warned, before.headline()
+	case before.critical && before.outage == nil:
+		return falseAlarm, before.text
+	}
+	return survived, before.headline()
+}
+
 // observation is an answer of crm health, with the truth at that time.
 type observation struct {
 	answer
 	outage error // why the client was not served
-	holder *machine
 }
 
+func (o observation) isSilentOutage() bool { return o.outage != nil && !o.critical }
+
+func (o observation) String() string { return fmt.Sprintf("client: %v\n%s", o.outage, o.text) }
+
+// observe counts the client as not served if its visits fail both before and after the command. The cluster may be repairing something.
 func (s *site) observe(m *machine, command string) (o observation) {
-	o.holder, _ = s.roles()
 	servedBefore := s.served()
 	o.answer = m.health(command)
 	if !servedBefore {
@@ -201,50 +251,24 @@ func (s *site) observe(m *machine, command string) (o observation) {
 	return o
 }
 
-// awaitAlarm repeats plain crm health while it says OK during an outage, for at most quickDelay.
-func (s *site) awaitAlarm(m *machine) observation {
-	for end := time.Now().Add(quickDelay); ; {
-		time.Sleep(min(reactionTime, time.Until(end)))
+// awaitAlarm repeats plain crm health until the client is served or the answer is critical, or a limit has passed.
+func (s *site) awaitAlarm(m *machine, limit time.Duration) observation {
+	for end := time.Now().Add(limit); ; time.Sleep(min(reactionTime/2, time.Until(end))) {
 		isLast := time.Now().After(end)
-		if o := s.observe(m, plain); o.outage == nil || !o.ok || isLast {
+		if o := s.observe(m, plain); !o.isSilentOutage() || isLast {
 			return o
 		}
 	}
 }
 
-// cutPower cuts the power of the active machine, and boots it again. It returns why the client was not served in between.
-func (s *site) cutPower() (outage error) {
+// cutPower cuts the power of the active machine, and boots it again. It returns what was seen in between.
+func (s *site) cutPower() observation {
 	holder, other := s.roles()
 	holder.PowerCut()
-	if s.template == service { // without fencing, data waits for an administrator
-		within(failoverTimeout, func() bool { _, err := other.try("stonith_admin --confirm " + holder.Name); return err == nil })
+	defer holder.boot()
+	if s.kind == service || s.kind == database { // without fencing, data waits for an administrator
+		within(alarmDelay, func() bool { _, err := other.try("stonith_admin --confirm " + holder.Name); return err == nil })
 	}
-	within(failoverTimeout, func() bool { outage = s.visit(); return outage == nil })
-	if a := other.health(plain); outage != nil && a.ok {
-		s.t.Errorf("OK after a failed failover: %v\n%s", outage, a.text)
-	}
-	holder.boot()
-	return outage
-}
-
-// judge logs the outcome of a draw, and fails the test if it is a miss.
-func (s *site) judge(d draw, seen []observation, failover error) {
-	last, result := seen[len(seen)-1], harmless
-	if !last.ok {
-		result = falseAlarm
-	}
-	for i, o := range seen {
-		harm := o.outage
-		if harm == nil && failover != nil && o.holder == last.holder {
-			harm = fmt.Errorf("after the power cut: %w", failover)
-		}
-		switch {
-		case harm != nil && o.ok:
-			s.t.Errorf("[%s] %v\nclient: %v\nanswer %d of %d: %s", missed, d, harm, i+1, len(seen), o.text)
-			return
-		case harm != nil:
-			result = caught
-		}
-	}
-	s.t.Logf("[%s] %v\n%s", result, d, last.headline())
+	within(failoverTime, s.served) // health is rightly critical until then
+	return s.awaitAlarm(other, alarmDelay-failoverTime)
 }

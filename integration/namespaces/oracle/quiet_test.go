@@ -85,7 +85,7 @@ func rateLimit(t *testing.T) {
 func clientsOnly(t *testing.T) {
 	s := newSite(t, vip, "")
 	for _, m := range s.pair {
-		m.run(ufw("allow from 10.77.0.1 to any"))
+		m.run(ufw("allow from " + clientAddress + " to any"))
 	}
 	must(t, s.visit())
 	if a := s.pair[0].health(check); !a.ok {

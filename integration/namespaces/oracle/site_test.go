@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,53 +16,63 @@ import (
 	"systole/integration/namespaces/nscluster"
 )
 
-// template is the name of a template, and so a kind of site.
-type template string
+// siteKind is a template with what runs behind it.
+type siteKind string
 
 const (
-	vip     template = "vip"      // nginx runs on both machines
-	service template = "service"  // nginx runs on one machine, with its uploads on a shared disk
-	lvsPair template = "lvs-pair" // nginx runs on two real servers, with direct routing
+	vip      siteKind = "vip"      // nginx runs on both machines, and its front page is checked
+	shop     siteKind = "shop"     // the same with the template's defaults, and a PHP application that is served by name
+	service  siteKind = "service"  // nginx runs on one machine, with its uploads on a shared disk
+	database siteKind = "database" // PostgreSQL runs on one machine, on a shared disk
+	lvsPair  siteKind = "lvs-pair" // nginx runs on two real servers, with direct routing
 )
 
 // site is a pair with a template, and its client.
 type site struct {
 	client
-	t        *testing.T
-	template template
-	pair     []*machine
-	servers  []*machine // the real servers of lvs-pair
+	t       *testing.T
+	kind    siteKind
+	pair    []*machine
+	servers []*machine // the real servers of lvs-pair
 }
 
 // newSite returns a site that serves its client and is OK. Each machine of the pair runs the script prepare before it joins.
-func newSite(t *testing.T, k template, prepare string) *site {
-	s := &site{t: t, template: k}
+func newSite(t *testing.T, k siteKind, prepare string) *site {
+	s := &site{t: t, kind: k}
 	dir := filepath.Join(os.Getenv(dirEnv), "lab")
 	must(t, syscall.Mount("disks", dir, "tmpfs", 0, ""))
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	lab, err := netlab.New(dir)
 	must(t, err)
-	var apply string
+	must(t, exec.Command("ip", "address", "replace", clientAddress+"/32", "dev", "lo").Run())
+	var apply, install string
 	switch k {
 	case vip:
-		s.addWebServers(lab, page, securePage)
-		apply = "service=nginx check=/"
+		s.addServers(lab, page, securePage)
+		apply = "vip service=nginx check=/"
+	case shop:
+		s.addServers(lab, shopPage, secureShopPage)
+		apply, install = "vip service=nginx", script(t, "shop.sh")
 	case service:
-		s.addWebServers(lab, page, securePage, upload)
-		apply = "name=web from=a units=nginx dirs=/srv/uploads check=/ port=80 storage=shared:" + s.addDisk(dir)
+		s.addServers(lab, page, securePage, upload)
+		apply = "service name=web from=a units=nginx dirs=/srv/uploads check=/ port=80 storage=shared:" + s.addDisk(dir, "64M")
+	case database:
+		s.addServers(lab, query)
+		apply = "service name=pg from=a units=" + postgres + " dirs=/var/lib/postgresql,/etc/postgresql storage=shared:" + s.addDisk(dir, "200M")
+		install = script(t, "database.sh")
 	case lvsPair:
 		s.addDirectors(lab)
-		apply = "check=/ servers=10.77.0.13,10.77.0.14"
+		apply = "lvs-pair check=/ servers=10.77.0.13,10.77.0.14"
 	}
 	t.Cleanup(lab.Close)
 	for _, m := range slices.Concat(s.servers, s.pair) {
 		m.boot()
-		m.run("mkdir /root/etc; cp -a /etc/nginx /etc/ssl /etc/passwd /root/etc")
+		m.run(install + "\nmkdir /root/etc; cp -a /etc/nginx /etc/ssl /etc/passwd /root/etc")
 	}
 	s.form(prepare)
 	for _, m := range s.pair {
 		// The machines share a kernel, so the disk seems to be in use while the other one inspects it.
-		m.until("crm template " + string(k) + " --apply --yes tiebreaker=none address=" + address + " " + apply)
+		m.until("crm template " + apply + " --apply --yes tiebreaker=none address=" + address)
 	}
 	if !within(timeout, s.served) {
 		t.Fatalf("the new site serves no client: %v\n%s", s.visit(), s.pair[0].health(plain).text)
@@ -70,6 +81,15 @@ func newSite(t *testing.T, k template, prepare string) *site {
 		t.Fatalf("the new site is not OK:\n%s", a.text)
 	}
 	return s
+}
+
+// postgres is the database's unit, in a script.
+const postgres = "postgresql@$(ls /usr/lib/postgresql | tail -n 1)-main"
+
+func script(t *testing.T, name string) string {
+	text, err := os.ReadFile(name)
+	must(t, err)
+	return string(text)
 }
 
 // addMachines makes machines that are off, and the client.
@@ -86,7 +106,7 @@ func (s *site) addMachines(lab *netlab.Lab, names string, detectWithin time.Dura
 	return all
 }
 
-func (s *site) addWebServers(lab *netlab.Lab, requests ...request) {
+func (s *site) addServers(lab *netlab.Lab, requests ...request) {
 	cgroups, err := nscluster.MountCgroups(filepath.Join(lab.Dir, "cgroup"))
 	must(s.t, err)
 	s.t.Cleanup(func() { must(s.t, nscluster.RemoveCgroups(cgroups)) })
@@ -97,8 +117,8 @@ func (s *site) addWebServers(lab *netlab.Lab, requests ...request) {
 }
 
 // addDisk gives both machines the same blank disk, and returns its name.
-func (s *site) addDisk(dir string) string {
-	out, err := exec.Command("sh", "-ec", `truncate -s 64M "$0"; losetup --find --show "$0"`, dir+"/disk").Output()
+func (s *site) addDisk(dir, size string) string {
+	out, err := exec.Command("sh", "-ec", `truncate -s "$1" "$0"; losetup --find --show "$0"`, dir+"/disk", size).Output()
 	must(s.t, err)
 	device := strings.TrimSpace(string(out))
 	held, err := os.Open(device) // the kernel detaches it when it is closed, also if the test is killed
@@ -129,7 +149,10 @@ const startDaemon = "setsid --fork systoled >>/root/systoled.log 2>&1"
 
 func (s *site) form(prepare string) {
 	start := "systemctl start nginx; systemctl enable --now systoled"
-	if s.template == lvsPair {
+	switch s.kind {
+	case database:
+		start = "systemctl enable --now systoled"
+	case lvsPair:
 		start = startDaemon
 	}
 	a, b := s.pair[0], s.pair[1]
@@ -162,13 +185,14 @@ const (
 
 // answer is what crm health has said.
 type answer struct {
-	ok   bool
-	text string
+	ok, critical bool
+	text         string
 }
 
 func (m *machine) health(command string) answer {
 	out, err := m.try(command)
-	return answer{err == nil, m.Name + "# " + command + "\n" + describe(out, err)}
+	exit, _ := errors.AsType[*netlab.ExitError](err)
+	return answer{err == nil, exit != nil && exit.Code == 2, m.Name + "# " + command + "\n" + describe(out, err)}
 }
 
 func (a answer) headline() string { return strings.Split(a.text, "\n")[1] }
