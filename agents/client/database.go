@@ -30,8 +30,10 @@ var (
 )
 
 func askPostgreSQL(ctx context.Context, port uint16) error {
+	// The query has no result if no other host may log in, which a login through the socket would not show.
 	const freeConnections = `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
-		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend')`
+		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend')
+		FROM pg_hba_file_rules WHERE type <> 'local' AND auth_method <> 'reject' AND address NOT IN ('127.0.0.1', '::1') LIMIT 1`
 	socket := fmt.Sprint(postgresSockets, "/.s.PGSQL.", port)
 	info, err := os.Stat(socket)
 	if err != nil {
@@ -48,7 +50,10 @@ func askPostgreSQL(ctx context.Context, port uint16) error {
 		return err
 	}
 	connector.Dialer(ownerDialer{ctx, socket, uid})
-	return requireRoom(ctx, connector, freeConnections)
+	if err = requireRoom(ctx, connector, freeConnections); errors.Is(err, sql.ErrNoRows) {
+		return errors.New("pg_hba.conf admits no other host")
+	}
+	return err
 }
 
 func askMySQL(ctx context.Context, port uint16) (err error) {

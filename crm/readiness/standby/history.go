@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/crm/readiness/usage"
 	"systole/crm/view/lists"
 )
 
@@ -28,6 +29,8 @@ type addressHistory struct {
 	Address netip.Addr
 	// Worked has the URLs of the requests that have worked on some node.
 	Worked []string
+	// Sites has, by node, the sites that its server's configuration had when it last held the address.
+	Sites map[string][]usage.Site
 	// Routed is true if a node has had a default route for the address.
 	Routed bool
 	// Closed has the finding about each standby whose firewall would turn the clients away.
@@ -39,6 +42,28 @@ type addressHistory struct {
 func (h *addressHistory) addWorked(urls ...string) {
 	h.Worked = append(h.Worked, lists.Filter(urls, func(url string) bool { return !slices.Contains(h.Worked, url) })...)
 	h.Worked = h.Worked[max(0, len(h.Worked)-maxWorked):]
+}
+
+// setSites records the sites of the holder. One that has left its configuration is retired, so it is forgotten for all nodes. One that
+// only another node has had is kept: the clients still ask for it after a failover.
+func (h *addressHistory) setSites(holder string, now []usage.Site) {
+	has := func(sites []usage.Site, wanted usage.Site) bool {
+		return slices.ContainsFunc(sites, func(s usage.Site) bool { return reflect.DeepEqual(s, wanted) })
+	}
+	all := map[string][]usage.Site{}
+	for node, sites := range h.Sites {
+		all[node] = lists.Filter(sites, func(s usage.Site) bool { return has(now, s) || !has(h.Sites[holder], s) })
+	}
+	all[holder] = now
+	h.Sites = all // a new map, because copies of the history share the old one
+}
+
+// allSites returns the sites of all nodes.
+func (h addressHistory) allSites() (all []usage.Site) {
+	for _, node := range slices.Sorted(maps.Keys(h.Sites)) {
+		all = append(all, h.Sites[node]...)
+	}
+	return all
 }
 
 func (h *addressHistory) setClosed(node, finding string) {

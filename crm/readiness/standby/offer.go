@@ -30,6 +30,9 @@ func (h *localAddress) refreshOffer(ctx context.Context, ports []readiness.Port)
 		h.nextOffer = nil
 		if offer != nil {
 			h.offer = *offer
+			if offer.Sites != nil { // otherwise the configuration has gone, but the server may still run
+				h.remember(func(past *addressHistory) { past.setSites(h.Node, offer.Sites) })
+			}
 		}
 	case <-time.After(offerTimeout):
 	}

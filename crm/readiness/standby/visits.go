@@ -43,11 +43,13 @@ type visit struct {
 // planVisits updates the requests from the ports that are open, and keeps the results of those that remain.
 func (h *localAddress) planVisits() {
 	var all []*visit
+	offer := h.offer
+	offer.Sites = h.recall().allSites()
 	for _, o := range h.seen {
 		if isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients; !isOpen {
 			continue
 		}
-		for _, r := range requestsAt(h.Address, o.Port, h.offer) {
+		for _, r := range requestsAt(h.Address, o.Port, offer) {
 			v := &visit{url: r.URL(h.Address.Address)}
 			if i := slices.IndexFunc(h.visits, func(old *visit) bool { return old.url == v.url }); i >= 0 {
 				v = h.visits[i]
