@@ -37,6 +37,7 @@ func (a Address) JudgeCertificates(all []Validity, unnamed []Port, now time.Time
 		endsSoon := left < min(expiryNotice, v.Till.Sub(v.From)/5) // warn later about a short-lived certificate
 		switch {
 		case !v.IsValidAt(now) && v.ClientsGetIt:
+			f.Confirmed = true // waiting would not change it
 			return f.With(Faulty, fault)
 		case f.Verdict == Expiring: // the first one is reported
 		case !v.IsValidAt(now):

@@ -39,6 +39,8 @@ type Port struct {
 	// Only the address's own node needs the two.
 	RealServersAreAsked bool   `json:"-"`
 	Program             string `json:"-"`
+	// AnswersBypass reports that the real servers answer the clients directly, and not through this director.
+	AnswersBypass bool `json:"-"`
 	// Listened is true if Listens was true in an earlier round of probes.
 	Listened bool
 	// Answered is true if the port has answered the prober before. That survives a move.

@@ -20,7 +20,8 @@ func (h *localAddress) lacksRoute() bool {
 		h.remember(func(past *addressHistory) { past.Routed = true })
 		return false
 	}
-	return h.recall().Routed && !h.layout().makesRoutes
+	answersClients := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Listens || !p.AnswersBypass })
+	return answersClients && h.recall().Routed && !h.layout().makesRoutes
 }
 
 // inspectHost updates h.host. While it is in doubt, it watches for real clients.

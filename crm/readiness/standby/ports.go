@@ -117,6 +117,7 @@ func virtualServices(a readiness.Address) (ports []readiness.Port) {
 			if v.Addr.Addr() == a.Address && v.Addr.Port() != 0 && v.Protocol != table.SCTP {
 				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared,
 					Forwarded: true, ChecksFrontPage: slices.ContainsFunc(v.Reals, checksFrontPage),
+					AnswersBypass:       !slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward.InKernel() == table.Masquerade }),
 					RealServersAreAsked: slices.ContainsFunc(v.Reals, func(r config.Real) bool { return slices.ContainsFunc(r.Checks, isRealRequest) })})
 			}
 		}

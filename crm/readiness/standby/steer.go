@@ -52,20 +52,20 @@ func (s steering) marks() map[string]bool {
 }
 
 // steer brings the marks up to date, after an inspection of this node and the standbys.
-func (h *localAddress) steer(ctx context.Context, seen []readiness.Observation) {
+func (h *localAddress) steer(ctx context.Context) {
 	if !h.FollowsPages {
 		return
 	}
-	s := steering{holder: h.Node, works: !h.host.IsInDoubt(), standbys: map[string]standbyState{}}
-	for _, o := range seen {
-		s.works = s.works && !slices.ContainsFunc(o.Visits, readiness.Visit.Fails)
-		s.isDown = s.isDown || slices.ContainsFunc(o.Visits, func(v readiness.Visit) bool { return v.IsPage && v.IsOutage() })
-	}
+	reachable, certificate := h.results.get(h.id(readiness.Reachable, "")), h.results.get(h.id(readiness.Certificate, ""))
+	// Only a web site holds no data. The standby's servers are asked for the same pages, also if their port is closed here.
+	isSite := slices.ContainsFunc(h.visits, func(v *visit) bool { return v.IsPage() })
+	s := steering{holder: h.Node, standbys: map[string]standbyState{},
+		works:  reachable.fault == nil && !reachable.inconclusive && !certificate.isOutage(),
+		isDown: isSite && (reachable.isOutage() || certificate.isOutage())}
 	for node, standby := range h.standbys {
 		standby.passes = standby.passes && (standby.routed || !h.recall().Routed)
 		s.standbys[node] = standby
 	}
-	h.hasWorked = h.hasWorked || s.works
 	recent := lists.Filter(h.recall().Moves, func(at time.Time) bool { return time.Since(at).Abs() < calmPeriod })
 	s.hasWorked, s.recentMoves = h.hasWorked, len(recent)
 	marks := s.marks()

@@ -27,7 +27,9 @@ const (
 	outageAfter = recheckInterval * 2 / 3
 	// guessInterval is how often a request is repeated that the server may not understand, and has never answered.
 	guessInterval = time.Hour
-	visitsTimeout = client.TryWithin + 3*time.Second
+	// handshakeInterval is how often a certificate is fetched from a server whose pages a monitor requests.
+	handshakeInterval = 25 * time.Second
+	visitsTimeout     = client.TryWithin + 3*time.Second
 )
 
 // visit is a request with its last result.
@@ -38,6 +40,7 @@ type visit struct {
 	asked, failingSince time.Time
 	// viaProber is true if only another node can send it. own is true if it goes to this node's own address, as a real server.
 	viaProber, own bool
+	closed         bool // its port is, on this node
 }
 
 // planVisits updates the requests from the ports that are open, and keeps the results of those that remain.
@@ -47,6 +50,7 @@ func (h *localAddress) planVisits() {
 	offer.Sites = h.recall().allSites()
 	for _, o := range h.seen {
 		if isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients; !isOpen {
+			all = append(all, h.closedVisits(o.Port)...)
 			continue
 		}
 		for _, r := range requestsAt(h.Address, o.Port, offer) {
@@ -54,11 +58,20 @@ func (h *localAddress) planVisits() {
 			if i := slices.IndexFunc(h.visits, func(old *visit) bool { return old.url == v.url }); i >= 0 {
 				v = h.visits[i]
 			}
-			v.request, v.viaProber, v.own = r, o.Forwarded && !o.Listens, o.Forwarded && o.Listens
+			v.request, v.viaProber, v.own, v.closed = r, o.Forwarded && !o.Listens, o.Forwarded && o.Listens, false
 			all = append(all, v)
 		}
 	}
 	h.visits = all
+}
+
+// closedVisits returns the earlier requests at a port that has closed. Only the standbys still get them.
+func (h *localAddress) closedVisits(p readiness.Port) []*visit {
+	closed := lists.Filter(h.visits, func(v *visit) bool { return v.Port == p.Number && !p.UDP })
+	for _, v := range closed {
+		*v = visit{request: v.request, url: v.url, viaProber: v.viaProber, closed: true}
+	}
+	return closed
 }
 
 // dueVisits returns the requests for an inspection.
@@ -66,14 +79,18 @@ func (h *localAddress) dueVisits(why trigger) []*visit {
 	worked := h.recall().Worked
 	return lists.Filter(h.visits, func(v *visit) bool {
 		mayAnnoy := v.guessed && !slices.Contains(worked, v.url) && time.Since(h.arrived) > confirmAfter
-		return why == userRequest || !mayAnnoy || time.Since(v.asked) > guessInterval
+		isDue := why == userRequest || !mayAnnoy || time.Since(v.asked) > guessInterval
+		return isDue && !v.closed
 	})
 }
 
 // nextVisits returns the requests for a recheck: those of the working ones that have waited longest.
 func (h *localAddress) nextVisits() []*visit {
 	worked := h.recall().Worked
-	due := lists.Filter(h.visits, func(v *visit) bool { return v.Protocol != client.Handshake && slices.Contains(worked, v.url) })
+	due := lists.Filter(h.visits, func(v *visit) bool {
+		canWait := v.Protocol == client.Handshake && time.Since(v.asked) < handshakeInterval
+		return !canWait && !v.closed && slices.Contains(worked, v.url)
+	})
 	slices.SortStableFunc(due, func(a, b *visit) int { return a.asked.Compare(b.asked) })
 	return due[:min(len(due), visitsPerRound)]
 }
