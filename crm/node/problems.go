@@ -186,6 +186,9 @@ func (l *problemMonitor) badDisk() []problem.Problem {
 	if p := &found[0]; mountPoint != "" {
 		p.Cause += " Users notice it only if a service writes to " + mountPoint + " too."
 		p.Command = "df -h " + mountPoint
+		if strings.Contains(warnings, "inodes") {
+			p.Command = "df -i " + mountPoint
+		}
 		p.Remedy = `"` + p.Command + `" shows the free space.`
 	}
 	return found

@@ -235,6 +235,8 @@ type StandbyObservation struct {
 	CoversAddress, CoversOwn bool
 	// Fault describes how a request that has worked before fails there.
 	Fault string
+	// OpenCommand would open it in the standby's firewall; "" unless it is closed and a known firewall is active.
+	OpenCommand string `json:"-"`
 }
 
 // IsClosed reports whether a firewall is in the way. It is, too, if the port is refused despite a listener.
@@ -247,6 +249,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
 	var faults []string
 	var closed []Port
+	var openCommands []string
 	serverIsBroken := false
 	addFault := func(remedy, format string, args ...any) {
 		faults = append(faults, fmt.Sprintf(format, args...))
@@ -259,6 +262,9 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
 		case o.IsClosed():
 			closed = append(closed, o.Port)
+			if o.OpenCommand != "" {
+				openCommands = append(openCommands, o.OpenCommand)
+			}
 			addFault("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
 		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
 		case o.Bound == nil:
@@ -286,6 +292,9 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	}
 	f.Remedy += fmt.Sprintf(`. If clients would be served all the same, prove it with %q, or run "crm resource meta %s set %s none".`,
 		f.Command, a.Resource, ClientPorts)
+	if openCommands != nil { // a drill would send the clients to the closed ports
+		f.Command = strings.Join(openCommands, " && ")
+	}
 	return f
 }
 

@@ -14,7 +14,8 @@ func TestJudgeAddress(t *testing.T) {
 	known := func(p Port) Port { p.Answered = true; return p }
 	visited := declared
 	visited.Visited = true
-	web := Observation{Port: declared, Remote: accepted}
+	works := []Visit{{HasWorked: true}}
+	web := Observation{Port: declared, Remote: accepted, Visits: works}
 	for name, row := range map[string]struct {
 		prober string
 		seen   []Observation
@@ -24,10 +25,10 @@ func TestJudgeAddress(t *testing.T) {
 		"never reached":                {"b", []Observation{{Port: declared, Remote: dropped, Local: accepted}}, Unreached},
 		"has stopped":                  {"b", []Observation{{Port: known(declared), Remote: dropped, Local: accepted}}, Faulty},
 		"refused on its own node":      {"b", []Observation{{Port: declared, Remote: refused, Local: refused}}, Faulty},
-		"only real clients":            {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true}}, Noted},
+		"only real clients":            {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true, Visits: works}}, Noted},
 		"a night without them":         {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted}}, NotChecked},
 		"their server has died":        {"b", []Observation{{Port: visited, Remote: dropped, Local: refused}}, Faulty},
-		"alone":                        {"", []Observation{{Port: declared, Local: accepted}}, Passed},
+		"alone":                        {"", []Observation{{Port: declared, Local: accepted, Visits: works}}, Passed},
 		"alone and refused":            {"", []Observation{{Port: declared, Local: refused}}, Faulty},
 		"a guess has left the address": {"", []Observation{{Port: Port{Certainty: Likely, Listened: true}, Local: refused}}, Faulty},
 		"a guess was never there":      {"", []Observation{{Port: likely, Local: refused}}, Unreached},
@@ -37,7 +38,6 @@ func TestJudgeAddress(t *testing.T) {
 		"only an exporter answers":     {"b", []Observation{{Port: likely, Remote: dropped}, {Port: possible, Remote: accepted}}, Unreached},
 		"only an exporter is left":     {"b", []Observation{{Port: known(likely), Remote: refused}, {Port: possible, Remote: accepted}}, Faulty},
 		"a gateway's closed exporter":  {"b", []Observation{{Port: possible, Remote: dropped}}, NotChecked},
-		"its page fails":               {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
 		"no port":                      {"b", nil, NotChecked},
 	} {
 		if got := (Address{Prober: row.prober}).Judge(row.seen, ""); got.Verdict != row.want {
@@ -131,9 +131,28 @@ func TestJudgeCertificates(t *testing.T) {
 		want       Verdict
 	}{{90 * day, 15 * day, Passed}, {90 * day, 13 * day, Expiring}, {90 * day, -day, Faulty}, {6 * day, 2 * day, Passed}, {6 * day, day, Expiring},
 		{90 * day, 91 * day, Faulty}} {
-		all := []Validity{{From: now, Till: now.Add(99 * day)}, {From: now.Add(row.left - row.life), Till: now.Add(row.left)}}
-		if got := (Address{}).JudgeCertificates(all, now); got.Verdict != row.want {
+		all := []Validity{{From: now, Till: now.Add(99 * day)}, {From: now.Add(row.left - row.life), Till: now.Add(row.left), ClientsGetIt: true}}
+		if got := (Address{}).JudgeCertificates(all, nil, now); got.Verdict != row.want {
 			t.Errorf("%v left of %v: got %s, want %s", row.left, row.life, got.Verdict, row.want)
 		}
+	}
+}
+
+func TestCertificateThatNobodyGets(t *testing.T) {
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	retired := []Validity{{From: now.AddDate(-1, 0, 0), Till: now.AddDate(0, -1, 0)}}
+	if got := (Address{}).JudgeCertificates(retired, nil, now); got.Verdict != Expiring {
+		t.Errorf("an expired certificate that may be unused is %s", got.Verdict)
+	}
+	if got := (Address{}).JudgeCertificates(nil, []Port{{Number: 443}}, now); got.Verdict != NotChecked {
+		t.Errorf("a certificate that was offered without a name is %s", got.Verdict)
+	}
+}
+
+func TestClosedStandbyGetsTheFirewallsCommand(t *testing.T) {
+	const ufw = "ufw allow 80/tcp"
+	seen := []StandbyObservation{{Port: Port{Number: 80}, Reply: dropped, OpenCommand: ufw}}
+	if p, _ := (Address{}).JudgeStandby(Standby{Node: "b"}, seen).Problem(); p.Command != ufw || p.ActOn != "b" {
+		t.Errorf("%+v", p)
 	}
 }

@@ -121,8 +121,8 @@ type Host struct {
 	HasClients bool
 }
 
-// IsInDoubt reports whether only a real client could show that the machine serves.
-func (h Host) IsInDoubt() bool { return (h.LacksRoute || h.ClosedPorts != "") && !h.HasClients }
+// IsUnproven reports whether only a real client could show that the machine serves.
+func (h Host) IsUnproven() bool { return (h.LacksRoute || h.ClosedPorts != "") && !h.HasClients }
 
 // JudgeHost adds the faults of the machine to a [Reachable] finding. Each is an outage until a real client is seen.
 func (a Address) JudgeHost(f Finding, h Host) Finding {

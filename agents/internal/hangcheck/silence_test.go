@@ -186,3 +186,24 @@ func TestSocketsAreReadOnlyWhileTheyMayChange(t *testing.T) {
 	working.refreshNext()
 	settles("the last sample of a round has old sockets", func() bool { return isRead(costly(working)) })
 }
+
+func TestOnlyAServerThatDoesNothingIsInert(t *testing.T) {
+	for code, want := range map[string]bool{
+		"os.kill(os.getpid(), signal.SIGSTOP)":                  true,
+		"time.sleep(60)":                                        false,
+		"while True: pass":                                      false,
+		"while True: client.send(bytes(1000)); time.sleep(0.1)": false,
+	} {
+		t.Run(code, func(t *testing.T) {
+			address, _ := occupy(t, code)
+			waiting, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer waiting.Close()
+			if got := IsInert(t.Context(), address); got != want {
+				t.Errorf("got %v", got)
+			}
+		})
+	}
+}

@@ -237,7 +237,7 @@ func TestDamagedEntryIsNotSent(t *testing.T) {
 // The state comes from the older snapshot and the log if the newest one's metadata has changed.
 func TestChangedSnapshotMetadata(t *testing.T) {
 	for from, to := range map[string]string{
-		`"Suffrage":0`: `"Suffrage":1`, `"a:1`: `"c:1`, `"Term":2`: `"Term":3`,
+		`"Suffrage":0`: `"Suffrage":1`, `"a:1`: `"c:1`, `"Term":`: `"Term":1`,
 		`"Size":`: `"Sizd":`, `"Version":1`: `"Version":0`,
 	} {
 		t.Run(to, func(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 // Switched reports whether a result shows that a device has reset a machine or switched it off.
 func (c Call) Switched(r resources.Result) bool {
 	cutsOff := c.Action == c.Device.Action("reboot") || c.Action == c.Device.Action("off")
-	onlyLooked := strings.Contains(string(r.Stdout)+r.Output, "Already OFF") // what fence agents print for a machine that is off
-	return cutsOff && ok(r) && !onlyLooked
+	wasOffAlready := strings.Contains(string(r.Stdout)+r.Output, "Already OFF") // what fence agents print for a machine that is off
+	return cutsOff && ok(r) && !wasOffAlready
 }
 
 // SwitchedAttribute returns the node attribute that records that a device has switched a machine. Its value is a hash of the

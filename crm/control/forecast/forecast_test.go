@@ -158,6 +158,9 @@ func withoutHistory(root *cib.Element) *cib.Element {
 
 func TestOpenProblemsPutServicesAtRisk(t *testing.T) {
 	f := of(running(t, "a b c", fenced+"a,b,c\nlocation l vip 50: b\nprimitive disk drbd\nclone disks disk\norder o Mandatory: disks vip"))
+	for _, s := range f.Services {
+		s.Fencing[0].Devices[0].Untested = false
+	}
 	on := func(node string, kind problem.Kind, subject string) problem.Problem {
 		return problem.Problem{Kind: kind, Subject: subject, SeenBy: node, Nodes: []string{node}}
 	}
@@ -174,6 +177,8 @@ func TestOpenProblemsPutServicesAtRisk(t *testing.T) {
 		{on("c", problem.NotReady, "pdu"), "at risk (pdu fails its check on c)"},
 		{on("a", problem.NotReady, "pdu"), "ready, to b"},
 		{on("a", problem.Degraded, "disk"), "at risk (disk is degraded)"},
+		{on("b", problem.Link, forecast.PacketSizeSubject), "at risk (b is not working properly)"},
+		{on("b", problem.Link, ""), "ready, to b"},
 		{on("a", problem.Degraded, "other"), "ready, to b"},
 	} {
 		if got := f.Given([]problem.Problem{c.open}).Summary(); got != c.want {

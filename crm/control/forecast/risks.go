@@ -16,6 +16,9 @@ const TieBreakerSubject = "tie-breaker"
 // RunDirSubject is the subject of the problem of a node whose /run is full.
 const RunDirSubject = "run directory"
 
+// PacketSizeSubject is the subject of the problem of a link that loses large packets.
+const PacketSizeSubject = "packet size"
+
 // Given returns the forecast with the risks that follow from the open problems.
 func (f Forecast) Given(open []problem.Problem) Forecast {
 	f.Services = slices.Clone(f.Services)
@@ -115,8 +118,9 @@ func (s Service) machineRisk(p problem.Problem) Cause {
 	if p.Subject == TieBreakerSubject && (s.Verdict == Ready || s.Verdict == Untested) {
 		return Cause{Reason: TieBreaker, Node: p.SeenBy}
 	}
-	targetsDisk := (p.Subject == "disk" || p.Subject == RunDirSubject) && slices.Contains(p.Nodes, s.To)
-	return causeIf(p.Subject == s.To || targetsDisk, Cause{Reason: NodeFault, Node: s.To})
+	isTarget := p.Subject != "" && p.Subject == s.To
+	concernsTarget := slices.Contains([]string{"disk", RunDirSubject, PacketSizeSubject}, p.Subject) && slices.Contains(p.Nodes, s.To)
+	return causeIf(isTarget || concernsTarget, Cause{Reason: NodeFault, Node: s.To})
 }
 
 func causeIf(applies bool, c Cause) Cause {

@@ -56,11 +56,12 @@ func newSite(t *testing.T) site {
 // services name no files, and break on any change if there is an error.
 type services struct{ broken error }
 
-func (services) Files(context.Context, []string) ([]string, error) { return nil, nil }
-func (services) Upgrading(context.Context, string, string) string  { return "" }
-func (s services) Try(context.Context, []string) (Trial, error)    { return s, nil }
-func (s services) Adopt(context.Context) ([]string, error)         { return nil, s.broken }
-func (services) Revert(context.Context) error                      { return nil }
+func (services) Files(context.Context, []string) ([]string, error)         { return nil, nil }
+func (services) DocumentRoots(context.Context, []string) ([]string, error) { return nil, nil }
+func (services) Upgrading(context.Context, string, string) string          { return "" }
+func (s services) Try(context.Context, []string) (Trial, error)            { return s, nil }
+func (s services) Adopt(context.Context) ([]string, error)                 { return nil, s.broken }
+func (services) Revert(context.Context) error                              { return nil }
 
 func (s site) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.handlers[r.URL.Host] == nil {

@@ -116,7 +116,7 @@ func (f *historyFile) update(change func(*history)) history {
 	return next
 }
 
-// updateAddress is update for one virtual IP. Its history begins anew if the resource has got another address.
+// updateAddress is update for one virtual IP. Its history begins again if the resource has got another address.
 func (f *historyFile) updateAddress(resource string, address netip.Addr, change func(*addressHistory)) addressHistory {
 	return f.update(func(all *history) {
 		one := all.Addresses[resource].clone()

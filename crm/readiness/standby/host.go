@@ -24,7 +24,7 @@ func (h *localAddress) lacksRoute() bool {
 	return answersClients && h.recall().Routed && !h.layout().makesRoutes
 }
 
-// inspectHost updates h.host. While it is in doubt, it watches for real clients.
+// inspectHost updates h.host. While it is unproven, it watches for real clients.
 func (h *localAddress) inspectHost(ctx context.Context) {
 	standbyHasRoute := slices.ContainsFunc(slices.Collect(maps.Values(h.standbys)), func(s standbyState) bool { return s.routed })
 	past := h.remember(func(past *addressHistory) {
@@ -34,10 +34,10 @@ func (h *localAddress) inspectHost(ctx context.Context) {
 		}
 	})
 	now := readiness.Host{LacksRoute: h.lacksRoute(), StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
-	if isSameDoubt := now.IsInDoubt() && now.LacksRoute == h.host.LacksRoute; isSameDoubt {
+	if isSameFault := now.IsUnproven() && now.LacksRoute == h.host.LacksRoute; isSameFault {
 		now.HasClients = h.host.HasClients
 	}
-	if now.IsInDoubt() {
+	if now.IsUnproven() {
 		now.HasClients = slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Certainty >= readiness.Likely && h.hasClients(ctx, p) })
 	}
 	if isMeant := now.LacksRoute && now.HasClients && h.Standbys != nil && !standbyHasRoute; isMeant { // no node has one, and clients are served

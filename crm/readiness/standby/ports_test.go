@@ -232,6 +232,7 @@ func TestThirdNodeCountsAsAClient(t *testing.T) {
 	h.Prober, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
 	o := readiness.Observation{Port: readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true, Forwarded: true}}
 	o.Remote.Outcome = readiness.Dropped
+	o.Monitored = true
 	h.examine(t.Context(), &o)
 	if got := h.Judge([]readiness.Observation{o}, ""); got.Verdict != readiness.Noted {
 		t.Errorf("got %s (%s), want a note", got.Verdict, got.Detail)

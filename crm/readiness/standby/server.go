@@ -37,6 +37,7 @@ var (
 	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
 	visitRoute      = rpc.Route[visitRequest, []client.Answer]{Path: checkPath + "/ask/visit"}
 	tryRoute        = rpc.Route[tryRequest, tryResponse]{Path: checkPath + "/ask/try"}
+	openRoute       = rpc.Route[readiness.Port, string]{Path: checkPath + "/ask/open"}
 	probeRoute      = rpc.Route[probeRequest, probeResponse]{Path: checkPath + "/ask/probe"}
 	standbyRoute    = rpc.Route[standbyRequest, standbyResponse]{Path: checkPath + "/ask/standby"}
 	syncRoute       = rpc.Route[string, bool]{Path: checkPath + "/ask/sync"}
@@ -112,6 +113,7 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 	portsRoute.Mount(mux, c.tcpPorts)
 	visitRoute.Mount(mux, c.visit)
 	tryRoute.Mount(mux, c.try)
+	openRoute.Mount(mux, openCommand)
 	probeRoute.Mount(mux, c.probePorts)
 	standbyRoute.Mount(mux, c.describeStandby)
 	syncRoute.Mount(mux, receivesSync)

@@ -2,13 +2,16 @@ package standby
 
 import (
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"systole/agents/client"
 	"systole/crm/readiness"
+	"systole/crm/service/inspect"
 	"systole/crm/view/lists"
 )
 
@@ -86,7 +89,11 @@ func (h *localAddress) standbyPorts(ctx context.Context, s readiness.Standby) (s
 	var running sync.WaitGroup
 	for i := range there.Ports {
 		if o := &there.Ports[i]; !o.UDP || o.CoversOwn {
-			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, probeTarget{s.Node, there.Own, there.Limited}, o.Port) })
+			running.Go(func() {
+				if o.Reply = h.pacedProbe(ctx, h.Address, probeTarget{s.Node, there.Own, there.Limited}, o.Port); o.IsClosed() {
+					o.OpenCommand, _ = openRoute.Ask(ctx, h.cfg.Peers, s.Node, o.Port) // the finding is valid without it
+				}
+			})
 		}
 	}
 	running.Wait()
@@ -136,4 +143,9 @@ func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, po
 		state.passes, state.fails = false, state.fails || o.Fault != ""
 	}
 	return state, nil
+}
+
+// openCommand returns the command that opens a port in this node's firewall; "" if no known firewall is active.
+func openCommand(ctx context.Context, p readiness.Port) (string, error) {
+	return strings.Join(inspect.ActiveFirewall(ctx).OpenCommands([]string{p.Rule()}, netip.AddrPort{}), " && "), nil
 }

@@ -61,7 +61,7 @@ func (h *localAddress) steer(ctx context.Context) {
 	isSite := slices.ContainsFunc(h.visits, func(v *visit) bool { return v.IsPage() })
 	s := steering{holder: h.Node, standbys: map[string]standbyState{},
 		works:  reachable.fault == nil && !reachable.inconclusive && !certificate.isOutage(),
-		isDown: isSite && (reachable.isOutage() || certificate.isOutage())}
+		isDown: isSite && (reachable.isOutage() && h.seesOwnFault() || certificate.isOutage())}
 	for node, standby := range h.standbys {
 		standby.passes = standby.passes && (standby.routed || !h.recall().Routed)
 		s.standbys[node] = standby
@@ -79,6 +79,14 @@ func (h *localAddress) steer(ctx context.Context) {
 			h.cfg.setAttribute(ctx, node, command.AttrChange{Name: readiness.PageAttribute(h.Resource), Value: string(resources.Failing), Delete: !mark})
 		}
 	}
+}
+
+// seesOwnFault reports whether this node fails without the network. If only others are shut out, a move would hide the cause, which
+// may be a rule for this address that no check of a standby can find.
+func (h *localAddress) seesOwnFault() bool {
+	return h.host.LacksRoute || slices.ContainsFunc(h.withVisits(), func(o readiness.Observation) bool {
+		return o.Local.Outcome == readiness.Refused || slices.ContainsFunc(o.Visits, readiness.Visit.Fails)
+	})
 }
 
 func (h *localAddress) isMarked(node string) bool {

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
+	"systole/crm/control/forecast"
 	"systole/crm/problem"
 )
 
@@ -136,7 +137,11 @@ func (s *Server) LinkProblems() []problem.Problem {
 		return nil
 	}
 	self := s.o.Dir.Identity().Node
-	return []problem.Problem{{Kind: problem.Link, SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
+	subject := ""
+	if slices.Contains(slices.Collect(maps.Values(s.linkStates())), transport.LinkSmallOnly) { // the clients' pages would be lost too
+		subject = forecast.PacketSizeSubject
+	}
+	return []problem.Problem{{Kind: problem.Link, Subject: subject, SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "A cluster link on node " + self + " is broken", Cause: strings.Join(warnings, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
 }
 

@@ -61,7 +61,7 @@ func (c *finder) findAdvisories() {
 		p := problem.Problem{Kind: problem.Advisory, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{prim.name},
 			Summary: c.titleOf(prim) + " has a warning on " + listNames(nodes), Nodes: nodes, Cause: cause, ActOn: soleName(nodes)}
 		if full := c.fullDisk(prim); full != "" {
-			p.Summary = full
+			p.Severity, p.Summary = problem.Critical, full
 			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(prim.name)+" has to write there")
 			p.Command, p.Remedy = "df -h", `%s shows the free space, and "df -i" the free inodes.`
 		}
