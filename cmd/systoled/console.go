@@ -14,10 +14,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 
 	"systole/agents/process"
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/crm/console"
 )
 
@@ -88,4 +90,19 @@ func relay(from io.Reader, to *slog.Logger) {
 		}
 		to.LogAttrs(context.Background(), head.Level, head.Msg, attrs...)
 	}
+}
+
+// publishConsolePort keeps [console.PortAttribute] true until ctx is done. The cluster forgets it when this node leaves.
+func (d *daemon) publishConsolePort(ctx context.Context) error {
+	update, port := api.AttrUpdate{Name: console.PortAttribute}, ""
+	if d.conf.Console.IsValid() && !d.conf.Console.Addr().IsLoopback() {
+		port = strconv.Itoa(int(d.conf.Console.Port()))
+		update.Value = &port
+	}
+	for range d.node.Backend().Watch(ctx, 0) {
+		if r := command.RecordOf(d.node.CIB(), d.id.Node); r.Online && r.Attribute(update.Name) != port {
+			_ = d.node.Backend().UpdateAttr(ctx, update) // the next change of the cluster repeats it
+		}
+	}
+	return nil
 }

@@ -507,6 +507,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	runEssential(d.secrets.Run)
 	runEssential(d.maintainLinks)
 	runEssential(d.reportLinks)
+	runEssential(d.publishConsolePort)
 	if d.conf.Metrics.IsValid() {
 		runEssential(d.keepServing("cannot serve metrics", d.serveMetrics))
 	}

@@ -33,11 +33,7 @@ func (d *daemon) metricsSource() metrics.Source {
 		BeatAge:          d.node.BeatAges(),
 		Directors:        ownDirectors(),
 	}
-	s.Problems, _ = d.node.Backend().Problems(context.Background()) // the local backend never fails here
-	if forecaster, ok := d.node.Backend().(apiserver.Forecaster); ok {
-		f, _ := forecaster.Failover(context.Background(), false) // never fails either
-		s.Conditions = f.Conditions
-	}
+	s.Health, _ = apiserver.Health(context.Background(), d.node.Backend()) // the local backend never fails here
 	if r, paired := d.node.Pair(); paired {
 		s.Pair = r.Shown()
 	}

@@ -194,6 +194,14 @@ func (s *Sight) redactAll(e *cib.Element) *cib.Element {
 // Reads reports whether the user may read all of the element at a path of tags. Without a path, that is the whole CIB.
 func (s *Sight) Reads(section ...string) bool { return s.all(section, read, write) }
 
+// ReadsAllButSecrets is like [Sight.Reads], but ignores the permission "deny secrets".
+func (s *Sight) ReadsAllButSecrets(section ...string) bool {
+	r := s.rules
+	r.permissions = slices.DeleteFunc(slices.Clone(r.permissions), func(p *cib.Element) bool { return p.Get("xpath") == redact.XPath })
+	marks, err := r.marks(s.whole)
+	return err == nil && (&Sight{whole: s.whole, marks: marks}).Reads(section...)
+}
+
 // Writes reports whether the user may change all of a section.
 func (s *Sight) Writes(section ...string) bool { return s.all(section, write) }
 

@@ -17,6 +17,8 @@ const (
 const (
 	PathCIB            = "/v1/cib"           // GET ?local=&status=: CIBReply. POST Proposal: ProposeReply
 	PathStatus         = "/v1/status"        // GET: Status
+	PathHealth         = "/v1/health"        // GET: the verdict, with its problems, forecast and conditions
+	PathInquiry        = "/v1/inquiry"       // POST: a question of crm/service/inquiry, for crm only
 	PathFailover       = "/v1/failover"      // GET ?plain=: the failover forecast
 	PathProblems       = "/v1/problems"      // GET: []problem.Problem, the worst first
 	PathWatch          = "/v1/watch"         // GET ?after=INDEX: JSON lines of Event

@@ -69,6 +69,8 @@ type CIBReply struct {
 	Index   uint64 `json:"index"`   // raft index of the newest entry in it
 	// Linearizable is false for a local read, which may be old.
 	Linearizable bool `json:"linearizable"`
+	// Restricted is true if the user lacks full access, so that parts of the CIB may be missing.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // Status is what the answering node knows about the cluster. It does not repeat what is in the CIB.

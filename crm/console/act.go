@@ -17,7 +17,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/readiness"
@@ -51,6 +50,8 @@ const (
 // actions maps every other action of the page to the arguments of crm.
 var actions = map[string][]string{
 	"move":        {"resource", "move", resourcePlaceholder, nodePlaceholder},
+	"promote":     {"resource", "move", resourcePlaceholder, nodePlaceholder},
+	"resume":      {"resource", "manage", resourcePlaceholder},
 	"clear":       {"resource", "clear", resourcePlaceholder},
 	"cleanup":     {"resource", "cleanup", resourcePlaceholder},
 	"start":       {"resource", "start", resourcePlaceholder},
@@ -114,18 +115,25 @@ func (w Request) args(root *cib.Element) ([]string, error) {
 type Answer struct {
 	Command string   `json:"command"`
 	Lines   []string `json:"lines"`
+	// Preview is the whole output of a preview. The page sends it back with the action, to say what the user has confirmed.
+	Preview string `json:"preview,omitempty"`
+	// Refused is true if the previewed action would be refused, or would not do what its button says.
+	Refused bool `json:"refused,omitempty"`
+	// Outdated is true if an action was not carried out, because this is its preview now.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // checkedRequest is a request that is valid for the cluster as the user sees it.
 type checkedRequest struct {
 	Request
-	snapshot snapshot
-	args     []string // the arguments for crm; nil for the action confirm
+	Confirmed string `json:"confirmed"` // the [Answer.Preview] that the user has seen
+	snapshot  snapshot
+	args      []string // the arguments for crm; nil for the action confirm
 }
 
 // readRequest decodes and validates the body of an HTTP request.
 func (s *Server) readRequest(r *http.Request) (req checkedRequest, err error) {
-	if err := json.NewDecoder(r.Body).Decode(&req.Request); err != nil {
+	if err := json.NewDecoder(r.Body).Decode(&req); err != nil {
 		return req, errors.New("the request is not valid; reload the page")
 	}
 	if req.snapshot, err = s.readSnapshot(r.Context(), snapshot{}); err != nil {
@@ -140,7 +148,7 @@ func (s *Server) readRequest(r *http.Request) (req checkedRequest, err error) {
 		fix := requestFor(p)
 		return fix != nil && *fix == req.Request
 	}
-	if !slices.ContainsFunc(req.snapshot.problems, asksForIt) {
+	if !slices.ContainsFunc(req.snapshot.health.Problems, asksForIt) {
 		return req, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", req.Node)
 	}
 	return req, nil
@@ -165,10 +173,6 @@ func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
 		return true, nil
 	case req.snapshot.status.ReadOnly || req.Do == confirm:
 		return false, nil
-	case req.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
-		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: withoutFailures(req.snapshot.cib.Root(), req.Resource).Child("status").String()}
-		reply, err := s.Daemon.Propose(r.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{after}})
-		return reply.Code != api.CodePrivilege, err
 	}
 	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, req.args...)...)
 	if code := int(exit.Of(err)); slices.Contains([]int{api.CodeQuorum, api.CodeNoDC, api.CodeNotConnected, api.CodeTimeout}, code) {
@@ -183,63 +187,64 @@ func (s *Server) preview(r *http.Request, _ *session) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.dryRun(r.Context(), req)
-	return Answer{req.command(), lines(out)}, err
+	if req.Do == confirm {
+		return s.previewAnswer(r.Context(), req, takeoverNotes(req))
+	}
+	out, err := s.crmWithWarnings(r.Context(), append(req.args, "--dry-run"))
+	if err != nil {
+		return nil, err
+	}
+	return s.previewAnswer(r.Context(), req, out)
 }
 
-func (s *Server) dryRun(ctx context.Context, req checkedRequest) (string, error) {
+// promisesAction lists the actions whose buttons say that something will run or move.
+var promisesAction = []string{"start", "move", "promote"}
+
+// previewAnswer returns the answer for the output of a dry run. That of a rollback also shows the differences.
+func (s *Server) previewAnswer(ctx context.Context, req checkedRequest, out string) (Answer, error) {
+	a := Answer{Command: req.command(), Lines: lines(out), Preview: out, Refused: preview.IsRefused(out)}
+	if slices.Contains(promisesAction, req.Do) && !preview.HasActions(out) {
+		a.Refused, a.Lines = true, append(a.Lines, "Something else keeps "+req.Resource+" as it is; its details say why.")
+	}
+	if req.Do != "rollback" {
+		return a, nil
+	}
 	root := req.snapshot.cib.Root()
-	switch req.Do {
-	case confirm:
-		return takeoverNotes(req), nil
-	case "cleanup":
-		var out strings.Builder
-		err := preview.Write(&out, root, withoutFailures(root, req.Resource), time.Now())
-		return out.String(), err
-	}
-	plan, err := s.crmWithWarnings(ctx, append([]string{"--dry-run"}, req.args...)...)
-	if req.Version == "" || err != nil {
-		return plan, err
-	}
-	currentVersion := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
-	changes, err := s.crm(ctx, "configure", "diff", currentVersion, req.Version) // a rollback's preview also shows the differences
-	return changes + plan, err
+	changes, err := s.crm(ctx, "configure", "diff", root.Get("admin_epoch")+"."+root.Get("epoch"), req.Version)
+	a.Lines = append(lines(changes), a.Lines...)
+	return a, err
 }
 
-// act carries out an action in the user's name.
+// act carries out an action in the user's name, if it would still do what the user has confirmed.
 func (s *Server) act(r *http.Request, sess *session) (any, error) {
 	req, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	var out string
-	if req.Do == confirm {
-		if err = s.Daemon.ConfirmFence(r.Context(), req.Node); err == nil {
-			out = takeoverNotes(req)
-		}
-	} else {
-		out, err = s.crmWithWarnings(r.Context(), req.args...)
-	}
+	out, err := s.carryOut(r.Context(), req)
 	s.Log.Info("requested from the console", "user", sess.name, "command", req.command(), "err", err)
-	return Answer{req.command(), lines(out)}, err
+	if errors.Is(err, preview.ErrOutdated) {
+		a, err := s.previewAnswer(r.Context(), req, out)
+		a.Outdated = true
+		return a, err
+	}
+	wasShown := func(line string) bool { return slices.Contains(lines(req.Confirmed), line) }
+	return Answer{Command: req.command(), Lines: slices.DeleteFunc(lines(out), wasShown)}, err
+}
+
+func (s *Server) carryOut(ctx context.Context, req checkedRequest) (string, error) {
+	if req.Do != confirm {
+		return preview.RunAsShown(ctx, s.crmWithWarnings, req.args, req.Confirmed)
+	}
+	if notes := takeoverNotes(req); !preview.SameWarnings(lines(notes), lines(req.Confirmed)) {
+		return notes, preview.ErrOutdated
+	}
+	return "", s.Daemon.ConfirmFence(ctx, req.Node)
 }
 
 // takeoverNotes says what a confirmation means for the data on mirrored disks.
 func takeoverNotes(req checkedRequest) string {
 	return strings.Join(readiness.Read(req.snapshot.cib.Root(), time.Now()).TakeoverNotes(req.Node), "\n")
-}
-
-// withoutFailures returns the CIB as it would be after a cleanup of a resource.
-func withoutFailures(root *cib.Element, resource string) *cib.Element {
-	c, err := cib.FromRoot(root)
-	if err != nil {
-		return root
-	}
-	e, _ := change.Resource(root, resource)
-	for _, x := range change.Primitives(e) {
-		c, _ = command.Apply(c, command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: x.ID(), FailedOnly: true}})
-	}
-	return c.Root()
 }
 
 // crm runs a crm command as the user in ctx, and returns its standard output. An error contains crm's messages.
@@ -249,7 +254,7 @@ func (s *Server) crm(ctx context.Context, args ...string) (string, error) {
 }
 
 // crmWithWarnings is like [Server.crm], but appends crm's warnings to the output.
-func (s *Server) crmWithWarnings(ctx context.Context, args ...string) (string, error) {
+func (s *Server) crmWithWarnings(ctx context.Context, args []string) (string, error) {
 	output, warnings, err := s.run(ctx, args)
 	return output + warnings, err
 }
@@ -264,13 +269,14 @@ func (s *Server) run(ctx context.Context, args []string) (output, warnings strin
 	}
 	var out, stderr bytes.Buffer
 	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: s.Env, Name: "crm"}, args)
-	if code != 0 && (out.Len() == 0 || stderr.Len() > 0) { // diff exits non-zero with only stdout, which is no failure
-		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+stderr.String()), " "))
-	}
 	for line := range strings.Lines(stderr.String()) {
 		if strings.HasPrefix(line, "WARNING: ") {
 			warnings += line
 		}
+	}
+	hasOnlyAResult := out.Len() > 0 && len(warnings) == stderr.Len() // the exit status of diff and analyze describes their result
+	if code != 0 && !hasOnlyAResult {
+		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+stderr.String()), " "))
 	}
 	return out.String(), warnings, nil
 }

@@ -33,7 +33,11 @@ func TestActing(t *testing.T) {
 	if p.daemon.now() != before {
 		t.Fatal("a preview changed the cluster")
 	}
-	if status, text := p.ask(http.MethodPost, "/act", move, nil); status != http.StatusOK || p.daemon.now().FindID("cli-prefer-store") == nil {
+	var answer Answer
+	if p.ask(http.MethodPost, "/act", confirmed{move, "another preview"}, &answer); !answer.Outdated || answer.Preview != would.Preview || p.daemon.now() != before {
+		t.Fatalf("a move that was not previewed: %+v", answer)
+	}
+	if status, text := p.ask(http.MethodPost, "/act", confirmed{move, would.Preview}, nil); status != http.StatusOK || p.daemon.now().FindID("cli-prefer-store") == nil {
 		t.Errorf("move: %d %s", status, text)
 	}
 	if all := p.daemon.changes; len(all) != 1 || all[0].User != "alice" {
@@ -100,8 +104,10 @@ func TestConfirming(t *testing.T) {
 	} {
 		p := open(t, tt.changes...)
 		p.signIn()
-		p.ask(http.MethodPost, "/preview", Request{Do: confirm, Node: tt.node}, nil)
-		status, text := p.ask(http.MethodPost, "/act", Request{Do: confirm, Node: tt.node}, nil)
+		request := Request{Do: confirm, Node: tt.node}
+		var shown Answer
+		p.ask(http.MethodPost, "/preview", request, &shown)
+		status, text := p.ask(http.MethodPost, "/act", confirmed{request, shown.Preview}, nil)
 		if !slices.Equal(p.daemon.off, tt.want) || (status == http.StatusOK) != (tt.want != nil) {
 			t.Errorf("%s: %d %s; confirmed %v, want %v", tt.node, status, text, p.daemon.off, tt.want)
 		}
@@ -191,7 +197,7 @@ func FuzzRequest(f *testing.F) {
 
 // A command that fails half-way has not gone well, whatever it printed first.
 func TestHalfDone(t *testing.T) {
-	for complaint, fails := range map[string]bool{"ERROR: no quorum\n": true, "": false} {
+	for complaint, fails := range map[string]bool{"ERROR: no quorum\n": true, "WARNING: b is lost\n": false, "": false} {
 		s := &Server{runningCrm: make(chan struct{}, 1), Crm: func(_ context.Context, stdio *cli.IO, _ []string) int {
 			stdio.Println("cleaned up on a")
 			fmt.Fprint(stdio.Err, complaint)
@@ -201,4 +207,10 @@ func TestHalfDone(t *testing.T) {
 			t.Errorf("%q: %v", complaint, err)
 		}
 	}
+}
+
+// confirmed is an action with the preview that the user has seen.
+type confirmed struct {
+	Request
+	Preview string `json:"confirmed"`
 }

@@ -41,6 +41,7 @@ type Server struct {
 	Env func(string) string
 	Log *slog.Logger
 
+	source           *source.Source
 	agents           *ra.Agents // their metadata says which parameters are secret
 	sessions         sessions
 	attempts         attempts
@@ -51,13 +52,17 @@ type Server struct {
 //go:embed assets
 var assets embed.FS
 
-// maxBody is the largest request body, in bytes.
-const maxBody = 16 << 10
+// These are the largest request bodies, in bytes. An action comes with its preview, and is read only after the session is checked.
+const (
+	maxBody       = 16 << 10
+	maxActionBody = 1 << 20
+)
 
 // Handler returns all routes of the console. It must be served only over TLS.
 func (s *Server) Handler() http.Handler {
 	s.checkingPassword, s.runningCrm = make(chan struct{}, 1), make(chan struct{}, 1)
-	s.agents = ra.New(source.Open(s.Env))
+	s.source = source.Open(s.Env)
+	s.agents = ra.New(s.source)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.asset(w, "index.html") })
 	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) { s.asset(w, r.PathValue("name")) })
@@ -100,7 +105,11 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			refuse(w, http.StatusForbidden, "this request was refused, because it came from another website")
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		limit := int64(maxBody)
+		if r.URL.Path == "/act" {
+			limit = maxActionBody
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		next.ServeHTTP(w, r)
 	})
 }

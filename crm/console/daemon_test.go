@@ -37,6 +37,7 @@ type daemon struct {
 	apiserver.Backend
 	mu      sync.Mutex
 	cib     *cib.CIB
+	earlier *cib.Element // the CIB to roll back to
 	index   uint64
 	commits chan struct{}
 	changes []api.Change // newest first
@@ -173,6 +174,7 @@ var alicesHash = sync.OnceValue(func() cluster.Secret {
 type page struct {
 	*testing.T
 	daemon  *daemon
+	server  *Server
 	url     string
 	browser *http.Client
 	token   string
@@ -215,7 +217,7 @@ func open(t *testing.T, changes ...string) *page {
 	}
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	t.Cleanup(browser.CloseIdleConnections)
-	return &page{T: t, daemon: d, url: web.URL, browser: browser}
+	return &page{T: t, daemon: d, server: s, url: web.URL, browser: browser}
 }
 
 // ask sends a request as the page's script does; out may be nil.

@@ -13,7 +13,7 @@ import (
 func TestHealthyFarmShowsNothingStopped(t *testing.T) {
 	for _, roles := range []farmtest.Roles{{Webs: "a b c", PHPs: "a b c"}, {Webs: "b", PHPs: "c"}, {Webs: "b"}} {
 		doc := farmtest.Settled(t, roles)
-		p := overviewOf(snapshot{cib: doc}, at)
+		p := overviewOf(snapshot{cib: doc, health: judged(nil)}, at)
 		if p.Headline != "No problems; all services run, with the database on b" || !strings.HasPrefix(p.Farm, "Visitors: ") {
 			t.Errorf("%+v: %q, %q", roles, p.Headline, p.Farm)
 		}

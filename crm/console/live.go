@@ -5,18 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 	"time"
 
-	"systole/crm/admin/change"
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
-	"systole/crm/service/failover"
 	"systole/crm/service/lvs"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
+	"systole/crm/view/verdict"
 )
 
 // These intervals pace the stream of updates to the browser. A commit is shown at once. Problems and transitions are
@@ -29,10 +29,9 @@ const (
 
 // snapshot is the cluster's state as one user may see it.
 type snapshot struct {
-	status   api.Status
-	cib      *cib.CIB
-	problems []problem.Problem
-	failover string // one line on what would happen if a node failed
+	status api.Status
+	cib    *cib.CIB
+	health verdict.Verdict
 }
 
 // readSnapshot fetches the state for the user in ctx. It reuses the CIB of last if nothing has been committed since.
@@ -41,7 +40,7 @@ func (s *Server) readSnapshot(ctx context.Context, last snapshot) (snapshot, err
 	if err != nil {
 		return last, err
 	}
-	problems, err := s.Daemon.Problems(ctx)
+	judged, err := s.source.Health(ctx)
 	if err != nil {
 		return last, err
 	}
@@ -51,7 +50,7 @@ func (s *Server) readSnapshot(ctx context.Context, last snapshot) (snapshot, err
 			return last, err
 		}
 	}
-	return snapshot{st, c, problems, failover.Summary(ctx, s.Daemon, st)}, nil
+	return snapshot{st, c, judged}, nil
 }
 
 // localCIB returns this node's copy of the CIB, as the user in ctx may see it. It needs no quorum.
@@ -74,11 +73,14 @@ func (s *Server) overview(ctx context.Context) (Overview, error) {
 func overviewOf(snap snapshot, now time.Time) Overview {
 	c := snap.cib
 	view := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
-	overview := buildOverview(view.Board(), health.HealthyHeadline(view.Status), snap.status, snap.problems)
-	overview.Failover = snap.failover
+	overview := buildOverview(view.Board(), health.HealthyHeadline(view.Status), snap.status, snap.health)
+	if snap.status.Quorum {
+		overview.Failover = snap.health.Forecast().Summary()
+	}
 	overview.Farm = lvs.FarmText(view.Status)
-	for i := range overview.Rows {
-		overview.Rows[i].Moved = len(change.ManualConstraints(c.Root(), overview.Rows[i].ID)) > 0
+	addOffers(&overview, view.Status)
+	for i, n := range overview.Nodes {
+		overview.Nodes[i].Port, _ = strconv.Atoi(command.RecordOf(c, n.Name).Attribute(PortAttribute)) // 0 without a console
 	}
 	return overview
 }

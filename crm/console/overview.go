@@ -12,6 +12,7 @@ import (
 	"systole/crm/problem"
 	"systole/crm/view/display"
 	"systole/crm/view/incident"
+	"systole/crm/view/verdict"
 	"systole/resources"
 )
 
@@ -43,14 +44,15 @@ func levelOf(p problem.Problem) Level {
 
 // Overview is everything that the first page shows.
 type Overview struct {
-	Cluster  string    `json:"cluster"`
-	Node     string    `json:"node"` // the node that serves this console
-	DC       string    `json:"dc"`
-	Version  string    `json:"version"` // of the configuration
-	ReadOnly bool      `json:"read_only"`
-	Level    Level     `json:"level"`
-	Headline string    `json:"headline"`
-	Problems []Problem `json:"problems"` // worst first
+	Cluster  string        `json:"cluster"`
+	Node     string        `json:"node"` // the node that serves this console
+	DC       string        `json:"dc"`
+	Version  string        `json:"version"` // of the configuration
+	ReadOnly bool          `json:"read_only"`
+	State    verdict.State `json:"state"`
+	Level    Level         `json:"level"`
+	Headline string        `json:"headline"`
+	Problems []Problem     `json:"problems"` // worst first
 	// Incidents group the problems by service or node, the worst first. The page lists these.
 	Incidents []Incident `json:"incidents"`
 	// Notes are the daemon's warnings. They do not count for the headline.
@@ -117,8 +119,9 @@ type Node struct {
 	State string `json:"state"`
 	// AsOf is the time of the column's data if its level is [Old].
 	AsOf time.Time `json:"as_of,omitzero"`
-	// Host is the address for a link to that node's console; empty for a node without a daemon.
+	// Host is the address for a link to that node's console, and Port is its port; 0 if it has none.
 	Host        string `json:"host,omitempty"`
+	Port        int    `json:"port,omitempty"`
 	Online      bool   `json:"online,omitempty"`
 	Standby     bool   `json:"standby,omitempty"`
 	Maintenance bool   `json:"maintenance,omitempty"`
@@ -139,27 +142,29 @@ type Row struct {
 	// Parts are the primitives of which it consists.
 	Parts []string `json:"parts"`
 	// Level is that of its worst problem, if it has one.
-	Level Level  `json:"level"`
-	State string `json:"state,omitempty"` // the state of the resource as a whole, such as "stopped on purpose"
-	// Stopped, Unmanaged, Moved (or banned from a node) and Failed are states for which the page offers an undo button.
-	Stopped   bool   `json:"stopped,omitempty"`
+	Level     Level  `json:"level"`
+	State     string `json:"state,omitempty"`   // the state of the resource as a whole, such as "stopped on purpose"
+	Stopped   bool   `json:"stopped,omitempty"` // on purpose
 	Unmanaged bool   `json:"unmanaged,omitempty"`
-	Moved     bool   `json:"moved,omitempty"`
 	Failed    bool   `json:"failed,omitempty"`
-	Cells     []Cell `json:"cells"` // one for each of [Overview.Nodes]
+	// Offers are the actions for which it has a button, as in [Request.Do].
+	Offers []string `json:"offers,omitempty"`
+	Cells  []Cell   `json:"cells"` // one for each of [Overview.Nodes]
 }
 
 // Cell is the state of a resource on a node. It is zero if the resource is not active there.
 type Cell struct {
 	Level Level  `json:"level,omitempty"`
 	State string `json:"state,omitempty"`
-	Lag   *int   `json:"lag,omitempty"` // of a database replica, in seconds
+	Offer string `json:"offer,omitempty"` // the action that would bring the resource here
+	Lag   *int   `json:"lag,omitempty"`   // of a database replica, in seconds
 }
 
-// buildOverview combines the cluster's state with the daemon's status and problems. healthy is the headline if all is well.
-func buildOverview(board display.Board, healthy string, st api.Status, problems []problem.Problem) Overview {
+// buildOverview combines the cluster's state with the daemon's status and verdict. healthy is the headline if all is well.
+func buildOverview(board display.Board, healthy string, st api.Status, judged verdict.Verdict) Overview {
+	problems := judged.Problems
 	overview := Overview{
-		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: board.Version[:strings.LastIndex(board.Version, ".")], ReadOnly: st.ReadOnly,
+		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: board.Version[:strings.LastIndex(board.Version, ".")], ReadOnly: st.ReadOnly, State: judged.State,
 		Problems: []Problem{}, Notes: problem.Unquoted(problems, st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
 	}
 	if board.Danger != "" {
@@ -181,7 +186,7 @@ func buildOverview(board display.Board, healthy string, st api.Status, problems 
 	overview.Incidents = incidentsOf(problems)
 	overview.Rows = rowsOf(board, overview.Nodes, problems)
 	switch {
-	case len(problems) > 0:
+	case judged.State != verdict.OK:
 		overview.Level, overview.Headline = overview.Incidents[0].Level, overview.Incidents[0].Summary
 	case overview.Work.Why != "":
 		overview.Level, overview.Headline = Busy, "The cluster is making changes"

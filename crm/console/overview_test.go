@@ -15,11 +15,13 @@ import (
 	"systole/crm/admin/goldentest"
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
+	"systole/crm/view/verdict"
 )
 
 var at = time.Date(2026, 12, 23, 3, 12, 0, 0, time.UTC)
@@ -77,7 +79,7 @@ func TestPictures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.st.Node = "web-1"
-			got := text(overviewOf(snapshot{tt.st, tt.cib, problemsOf(tt.cib), ""}, at))
+			got := text(overviewOf(snapshot{tt.st, tt.cib, judged(problemsOf(tt.cib))}, at))
 			golden := filepath.Join("testdata", name+".txt")
 			if goldentest.Rewrite() {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -99,11 +101,11 @@ func TestPictures(t *testing.T) {
 func TestNoConclusionsOfItsOwn(t *testing.T) {
 	lost := pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "store-a"})
 	st := api.Status{Warnings: []string{"Node web-2 was fenced yesterday."}}
-	if p := overviewOf(snapshot{st, lost, nil, ""}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
+	if p := overviewOf(snapshot{st, lost, judged(nil)}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
 		t.Errorf("without problems:\n%s", text(p))
 	}
 	mail := problem.Problem{Kind: problem.Undelivered, Severity: problem.Warning, Summary: "The alert mail cannot be delivered"}
-	if p := overviewOf(snapshot{st, site(t), []problem.Problem{mail}, ""}, at); p.Level != Warn || p.Headline != mail.Summary {
+	if p := overviewOf(snapshot{st, site(t), judged([]problem.Problem{mail})}, at); p.Level != Warn || p.Headline != mail.Summary {
 		t.Errorf("with %v:\n%s", mail, text(p))
 	}
 }
@@ -114,7 +116,7 @@ func TestOldState(t *testing.T) {
 		problem.NoQuorum:  {"director-a", "director-b", "store-a", "store-b", "web-2"},
 		problem.PairWaits: {"web-2"},
 	} {
-		p := overviewOf(snapshot{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}, ""}, at)
+		p := overviewOf(snapshot{api.Status{Node: "web-1"}, site(t), judged([]problem.Problem{{Kind: kind, Subject: "web-2", Since: at}})}, at)
 		for i, n := range p.Nodes {
 			old := slices.Contains(want, n.Name)
 			if old != (n.Level == Old) || old != n.AsOf.Equal(at) || slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Cells[i].State != "" && old != (r.Cells[i].Level == Old) }) {
@@ -162,4 +164,8 @@ func TestOnlyServicesMakeANodeUnready(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", node, got, want)
 		}
 	}
+}
+
+func judged(open []problem.Problem) verdict.Verdict {
+	return verdict.Of(forecast.Forecast{Problems: open})
 }

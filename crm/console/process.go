@@ -24,6 +24,9 @@ import (
 // Program is the name under which `crm tool` runs the console. systoled starts it if systole.conf sets a console address.
 const Program = "console"
 
+// PortAttribute is the node attribute in which systoled publishes the port of its console, for the links of the other nodes.
+const PortAttribute = "#console-port"
+
 // These are the file descriptors that systoled passes: a pipe that closes when the daemon exits, and its log.
 const (
 	daemonPipe = 3

@@ -62,5 +62,5 @@ func (s *Server) diff(r *http.Request, _ *session) (any, error) {
 		args = append(args, v)
 	}
 	out, err := s.crm(r.Context(), args...)
-	return Answer{"crm " + strings.Join(args, " "), strings.Split(strings.TrimRight(out, "\n"), "\n")}, err
+	return Answer{Command: "crm " + strings.Join(args, " "), Lines: strings.Split(strings.TrimRight(out, "\n"), "\n")}, err
 }

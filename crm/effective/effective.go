@@ -148,3 +148,19 @@ func Lookup(values map[string]string) func(string) (string, bool) {
 		return v, ok
 	}
 }
+
+// WholeResource lists all primitives of the group or clone that a resource is or belongs to. People who clean up
+// a resource mean all of these.
+func (v *View) WholeResource(id string) (out []string) {
+	named, ok := v.Resource(id)
+	if !ok {
+		base, _, _ := strings.Cut(id, ":")
+		return []string{base}
+	}
+	for _, r := range v.Resources() {
+		if r.Kind == model.Primitive && r.Outermost() == named.Outermost() {
+			out = append(out, r.ID)
+		}
+	}
+	return out
+}

@@ -83,24 +83,16 @@ func (n *Node) Outage() (o forecast.Outage) {
 	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
-// findProblemsCached returns the problems and the forecast for a CIB. It reuses a result for the same CIB from a moment ago.
-func (l *problemMonitor) findProblemsCached(c *cib.CIB) evaluation {
-	v := l.recent.Load()
-	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {
-		return v.evaluation
-	}
-	return l.findProblems(c, 0)
-}
-
 // Failover implements apiserver.Forecaster.
 func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	j := l.findProblemsCached(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)))
-	if plain {
-		return j.forecast, nil
+	f, open := l.current(ctx)
+	switch assess := l.view.cfg.Assess; {
+	case plain:
+	case assess == nil:
+		f = f.Given(open)
+	default:
+		f = assess(ctx, f, open)
+		f.Problems = l.withServices(f.Problems)
 	}
-	open := l.shown(slices.Concat(j.found, l.localProblems()))
-	if assess := l.view.cfg.Assess; assess != nil {
-		return assess(ctx, j.forecast, open), nil
-	}
-	return j.forecast.Given(open), nil
+	return f, nil
 }

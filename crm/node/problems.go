@@ -47,7 +47,6 @@ type problemMonitor struct {
 	stayedOff func() []problem.Problem
 
 	forecaster forecaster
-	recent     atomic.Pointer[cachedEvaluation] // the last one, whoever has asked for it
 	services   atomic.Pointer[namedServices]
 
 	mu      sync.Mutex          // guards the rest; never held during an evaluation or a request
@@ -60,9 +59,15 @@ type problemMonitor struct {
 
 // Problems implements apiserver.Backend.
 func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
+	_, open := l.current(ctx)
+	return open, nil
+}
+
+// current returns the plain forecast and the open problems.
+func (l *problemMonitor) current(ctx context.Context) (forecast.Forecast, []problem.Problem) {
 	l.noteServing(ctx)
-	found := l.findProblems(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0).found
-	return l.shown(slices.Concat(found, l.localProblems(), l.slow(), l.stillOff(ctx))), nil
+	j := l.findProblems(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0)
+	return j.forecast, l.shown(slices.Concat(j.found, l.localProblems(), l.slow(), l.stillOff(ctx)))
 }
 
 // stillOff finds, after a restart of the whole cluster, the nodes that have not returned. The CIB still has them online.
@@ -150,7 +155,6 @@ func (l *problemMonitor) findProblems(c *cib.CIB, forecastAge time.Duration) (j 
 		j.found = append(j.found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
 	}
-	l.recent.Store(&cachedEvaluation{evaluation: j, of: c, at: time.Now()})
 	return j
 }
 

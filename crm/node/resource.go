@@ -12,9 +12,7 @@ import (
 	"systole/crm/control/controller"
 	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/model"
 	"systole/crm/service/events"
-	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -38,7 +36,7 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 	}
 	targets := []string{r.Resource}
 	if r.Resource != "" && !r.Force {
-		d.config.with(c, func(v *effective.View) { targets = wholeResource(v, r.Resource) })
+		d.config.with(c, func(v *effective.View) { targets = v.WholeResource(r.Resource) })
 	}
 	var reply api.ResourceReply
 	var refused error
@@ -100,21 +98,6 @@ func (d *documents) recordCleanup(ctx context.Context, asked command.Entry, done
 	if _, err := d.gateway.write(context.WithoutCancel(ctx), e); err != nil {
 		d.log.Warn("a cleanup could not be recorded in the history", "user", asked.User, "err", err)
 	}
-}
-
-// wholeResource lists all primitives of the group or clone that a resource is or belongs to. People who clean up
-// a resource mean all of these.
-func wholeResource(v *effective.View, id string) (out []string) {
-	named, ok := v.Resource(id)
-	if !ok {
-		return []string{status.BaseName(id)}
-	}
-	for _, r := range v.Resources() {
-		if r.Kind == model.Primitive && r.Outermost() == named.Outermost() {
-			out = append(out, r.ID)
-		}
-	}
-	return out
 }
 
 // failedByHand makes the record of a failed monitor, because somebody declares that the resource has failed (crm_resource

@@ -121,6 +121,9 @@ func (d *departure) RestartBlocker() string {
 	}
 	online := func(voter string) bool { return voter == d.name || command.RecordOf(c, voter).Online }
 	if voters := d.store.Voters(); !voters.MetWithout(d.name, online) {
+		if len(voters.Absent(online)) == 0 {
+			return "the other node has yet to agree"
+		}
 		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
 	}
 	return "other nodes are restarting first"

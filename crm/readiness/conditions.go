@@ -63,6 +63,7 @@ type Evidence struct {
 // check on the target node has failed or has no current result.
 func Assess(services []Outline, e Evidence) forecast.Forecast {
 	e.Findings, e.Problems = withoutStale(services, e.Findings), slices.Clone(e.Problems)
+	open := len(e.Problems)
 	for i, f := range e.Findings {
 		if age := e.Now.Sub(f.At); !f.At.IsZero() && age > ExpiresAfter {
 			e.Findings[i] = f.With(Unanswered, "its last result is "+problem.Length(age)+" old")
@@ -81,7 +82,22 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 		e.Forecast.Conditions = append(e.Forecast.Conditions,
 			forecast.Conditions{Service: service.Name, Serving: e.servingCondition(service), Ready: e.readyCondition(service), Notes: e.notes(service)})
 	}
+	e.Forecast.Problems = withRecentFaults(e.Problems[:open], e.Problems[open:], e.Forecast.Conditions)
 	return e.Forecast
+}
+
+// withRecentFaults adds to the open problems those faults that make a condition false. They are warnings until they have lasted.
+func withRecentFaults(open, faults []problem.Problem, conditions []forecast.Conditions) []problem.Problem {
+	all := slices.Clone(open)
+	for _, p := range faults {
+		refutes := func(c forecast.Condition) bool { return c.Status == forecast.ConditionFalse && c.Evidence == p.Brief() }
+		matters := slices.ContainsFunc(conditions, func(c forecast.Conditions) bool { return refutes(c.Serving) || refutes(c.Ready) })
+		if isListed := slices.ContainsFunc(all, func(q problem.Problem) bool { return q.ID() == p.ID() }); matters && !isListed {
+			p.Severity = problem.Warning
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // withoutStale drops the findings about an address that has left their node since, or that is not probed now.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/planner"
 	"systole/crm/model"
-	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/view/lists"
 	"systole/resources"
@@ -73,7 +73,7 @@ const maxTransitions = 10
 
 // settled returns the cluster as it will be when the scheduler has nothing left to do.
 func settled(root *cib.Element, now time.Time) *Cluster {
-	rounds := simulate.Settle(root, now, maxTransitions)
+	rounds := planner.Settle(root, now, maxTransitions)
 	return Read(rounds[len(rounds)-1].CIB, now)
 }
 

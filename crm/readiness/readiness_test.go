@@ -8,7 +8,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
-	"systole/crm/simulate"
+	"systole/crm/control/planner"
 	"systole/resources"
 )
 
@@ -33,7 +33,7 @@ func running(t *testing.T, text, change string) *Cluster {
 		return root.WithChildren(d.Configuration(), root.Child("status"))
 	}
 	now := time.Unix(1e9, 0)
-	rounds := simulate.Settle(load(doc.Root(), "property stonith-enabled=false\n"+text), now, 5)
+	rounds := planner.Settle(load(doc.Root(), "property stonith-enabled=false\n"+text), now, 5)
 	return Read(load(rounds[len(rounds)-1].Execution.CIB, change), now)
 }
 

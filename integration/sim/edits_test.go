@@ -49,7 +49,7 @@ var edits = []edit{
 	{"proof: data needs no confirmation", "control/controller/proof.go", "return ByConfirmation", "return ByTimeout", control + "TestWhoWaitsForConfirmation"},
 	{"proof: a migration brings nothing", "control/controller/activeresources.go", "range c.migratedTo(r.Name)", "range []string{}", control + "TestWhoIsExcused"},
 	{"a failed stop has demoted", "command/activity.go", "return unknown\n}", "return MayRun\n}", "crm/command.TestActivity"},
-	{"what is not probed is stopped", "control/activity/activity.go", "!recorded[id] && ", "false && ", "crm/control/promotion.TestSchedule"},
+	{"what is not probed is stopped", "control/activity/activity.go", "!recorded[id] && ", "false && ", "crm/control/planner.TestSchedule"},
 	{"a promotion has no rivals", "control/audit/promotion.go", "range a.mayBePromoted(promotion.rsc.BaseID)", `range a.mayBePromoted("")`, handovers + "cleaned_up"},
 	{"an action outlives its boot", "control/controller/nodes.go", "if rebooted {", "if false {", control + "TestActionsEndWithTheirBoot"},
 	{"a silent node's start is done", "control/controller/rideout.go", "last.Pending() && activates", "false && activates", control + "TestUnansweredStartHoldsItsDependents"},

@@ -13,7 +13,7 @@ var core = []string{
 	"acl", "cib", "clitext", "command", "effective", "exit", "isotime", "lease", "model", "options", "problem", "quorum",
 	"redact", "rules", "scheduler", "score", "simulate", "status", "transition",
 	"control/activity", "control/audit", "control/sizelimit", "control/catalog", "control/controller", "control/division",
-	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/promotion", "control/plancache", "control/restart", "control/risk",
+	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/planner", "control/plancache", "control/restart", "control/risk",
 	"view", "readiness", "service/lockspace",
 }
 

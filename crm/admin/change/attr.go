@@ -156,3 +156,12 @@ func SetProperty(root *cib.Element, name, value string, now time.Time) *cib.Elem
 	root, section, a := Options(root, OptionSections["crm_config"], name)
 	return Put(root, section, a, value, nil, now)
 }
+
+// SetNodeAttribute gives an attribute of a node one value in all sets that have it, and makes sure that this value is in force.
+func SetNodeAttribute(root, node *cib.Element, name, value string, now time.Time) *cib.Element {
+	a, changed := NodeAttr(node.ID(), name, false), node
+	for _, f := range Find(node, a) {
+		changed, _, _ = Set(changed, Attr{Tag: a.Tag, Set: f.Set.ID(), ID: f.Pair.ID(), Name: name}, value)
+	}
+	return Put(With(root, node, changed), changed, a, value, nil, now)
+}

@@ -94,6 +94,19 @@ func Primitives(e *cib.Element) []*cib.Element {
 	return out
 }
 
+// WithMembers returns the ID of a resource, and those of all resources in it.
+func WithMembers(root *cib.Element, id string) []string {
+	ids := []string{id}
+	if e, _ := Resource(root, id); e != nil && e.ID() == id {
+		for inner := range cib.All(e) {
+			if inner != e && cib.IsResource(inner.Name()) {
+				ids = append(ids, inner.ID())
+			}
+		}
+	}
+	return ids
+}
+
 // Node finds a node by its name or id.
 func Node(root *cib.Element, name string) *cib.Element {
 	nodes := root.Path("configuration", "nodes")

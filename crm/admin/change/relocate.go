@@ -68,6 +68,9 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 			"use the server's own switchover", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, ClearFilter{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
+	for _, member := range WithMembers(root, out.Resource)[1:] { // its earlier move would hold the whole group back
+		root, _ = Clear(root, ClearFilter{Resource: member, kind: model.MovePrefix})
+	}
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
 	if r.Force && len(currentNodes) == 1 && currentNodes[0] != node.Index {
 		root = out.ban(root, s.Nodes[currentNodes[0]].Name)

@@ -1,12 +1,15 @@
 package preview
 
 import (
+	"context"
 	"errors"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/cib"
+	"systole/crm/service/inquiry"
 )
 
 var now = time.Unix(1_800_000_000, 0).UTC()
@@ -33,26 +36,38 @@ func TestOnlyWhatIsNew(t *testing.T) {
 		{p, p + q, "The cluster would:\n  * Start      q ( a )\n"},
 		{p + q, p, "This change would cause no new cluster actions.\n"},
 	} {
-		var b strings.Builder
-		if err := Write(&b, document(t, c.before), document(t, c.after), now); err != nil {
-			t.Fatal(err)
-		}
-		if b.String() != c.want {
-			t.Errorf("from %q to %q: %q, want %q", c.before, c.after, b.String(), c.want)
+		got, err := Of(t.Context(), file, inquiry.Case{Before: document(t, c.before), After: document(t, c.after), Now: now})
+		if err != nil || got != c.want {
+			t.Errorf("from %q to %q: %q, want %q", c.before, c.after, got, c.want)
 		}
 	}
 }
 
-type closed struct{}
+var file = source.At(source.Place{Kind: source.File}, func(string) string { return "" })
 
-var errClosed = errors.New("closed")
-
-func (closed) Write([]byte) (int, error) { return 0, errClosed }
-
-func TestWriteErrors(t *testing.T) {
-	for _, after := range []string{p, p + q} {
-		if err := Write(closed{}, document(t, p), document(t, after), now); !errors.Is(err, errClosed) {
-			t.Errorf("%v", err)
+func TestOnlyWhatWasShownIsDone(t *testing.T) {
+	const startsP, startsQ = "The cluster would:\n  * Start      p ( a )\n", "The cluster would:\n  * Start      q ( a )\n"
+	for name, c := range map[string]struct {
+		shown, dryRun string
+		isDone        bool
+	}{
+		"the same":                    {startsP, startsP, true},
+		"other actions":               {startsQ, startsP, false},
+		"a new warning":               {startsP, startsP + "WARNING: b is slow\n", false},
+		"another figure":              {startsP + "WARNING: 1 s behind\n", startsP + "WARNING: 2 s behind\n", true},
+		"a change at the last moment": {startsQ, startsQ, false},
+	} {
+		isDone := false
+		_, err := RunAsShown(t.Context(), func(ctx context.Context, args []string) (string, error) {
+			if slices.Contains(args, "--dry-run") {
+				return c.dryRun, nil
+			}
+			err := CheckConfirmed(ctx, file, inquiry.Case{Before: document(t, ""), After: document(t, p), Now: now})
+			isDone = err == nil
+			return "", err
+		}, []string{"configure"}, c.shown)
+		if isDone != c.isDone || errors.Is(err, ErrOutdated) == c.isDone {
+			t.Errorf("%s: done: %v; %v", name, isDone, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/user"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/api"
@@ -25,13 +26,14 @@ type Source struct {
 	place      Place
 	client     *api.Client // nil unless live
 	user       string
-	enforceACL bool // the user was named explicitly, so the ACLs of a file apply
-	configOnly bool // Read skips the status section of the live cluster
+	enforceACL bool         // the user was named explicitly, so the ACLs of a file apply
+	restricted *atomic.Bool // the daemon's last answer has said that access lists apply to the user
+	configOnly bool         // Read skips the status section of the live cluster
 }
 
 // Open finds the CIB the environment names. Nothing is read or dialled yet.
 func Open(env func(string) string) *Source {
-	s := &Source{place: Locate(env), user: env("CIB_user"), enforceACL: env("CIB_user") != ""}
+	s := &Source{place: Locate(env), user: env("CIB_user"), enforceACL: env("CIB_user") != "", restricted: new(atomic.Bool)}
 	if s.place.Kind == Live {
 		s.client = api.NewClient(s.place.Path)
 	}
@@ -122,6 +124,7 @@ func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	if err != nil {
 		return nil, WithExitCode(err)
 	}
+	s.restricted.Store(reply.Restricted)
 	c, err := cib.ParseCIB([]byte(reply.XML))
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the daemon's CIB: %w", err)

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/change"
-	"systole/crm/admin/preview"
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
 	"systole/crm/cib"
@@ -20,6 +19,7 @@ import (
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/options"
+	"systole/crm/service/inquiry"
 	"systole/crm/setup/importer/oldcib"
 	"systole/crm/setup/importer/takeover"
 	"systole/resources"
@@ -325,7 +325,7 @@ func configureUpgrade(ctx context.Context, c *Call) error {
 	c.printUpgradeNotes(notes)
 	c.edit = nil
 	if c.opts.dryRun {
-		return preview.Write(c.IO.Out, before.Root(), after.Root(), c.Now())
+		return c.printPreview(ctx, c.Source, inquiry.Case{Before: before.Root(), After: after.Root(), Now: c.Now()})
 	}
 	return c.await(ctx, c.Source, before.Root())
 }

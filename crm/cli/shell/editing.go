@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type editSession struct {
 	predecessor *cib.Element
 	// forceDeleted lists the resources that "delete --force" has removed. They may be committed while still running.
 	forceDeleted []string
+	// command is what the history names as the origin of the commit, if that is not just "crm configure".
+	command string
 	// previewed is the configuration that --dry-run has already previewed, so that it is not printed twice.
 	previewed *cib.Element
 }
@@ -174,7 +177,8 @@ func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CI
 		}
 		return withConfiguration(root, merged), nil
 	}
-	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
+	origin := source.Change{Client: cmp.Or(e.command, "crm configure")}
+	return sh.store(ctx, sh.Source, proposal{Change: origin, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
 }
 
 // conflictingObjects returns the objects that were changed both in this session's draft and in the cluster's current

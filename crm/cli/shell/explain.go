@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/pair"
 	"systole/crm/exit"
-	"systole/crm/problem"
-	"systole/crm/readiness"
+	"systole/crm/service/inquiry"
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/crm/view/explain"
@@ -39,11 +39,11 @@ func inputFlags(fs *pflag.FlagSet) {
 
 // explainResource explains why a resource runs where it does, and suggests commands that would change that.
 func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
-	root, now, err := c.schedulerInput(ctx)
+	input, err := c.schedulerInput(ctx)
 	if err != nil {
 		return explain.Answer{}, err
 	}
-	q := explain.Question{Root: root, Now: now, Resource: c.Args[0]}
+	root, q := input.Before, inquiry.Subject{Resource: c.Args[0]}
 	q.Node, _ = c.Flags.GetString("on")
 	q.Tries, _ = c.Flags.GetInt("tries")
 	if len(c.Args) > 1 {
@@ -56,7 +56,11 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	if splitNotice != "" {
 		q.Tries = -1 // no suggestions: two nodes that have lost contact accept no changes
 	}
-	answer, err := explain.Ask(q)
+	if c.aboutLiveState() {
+		v, _ := c.Source.Health(ctx) // the answer is valid without the problems
+		q.Problems = v.Problems
+	}
+	answer, err := source.Ask(ctx, c.Source, inquiry.Explanation, input, q)
 	answer.Pair = splitNotice
 	if err != nil && splitNotice != "" {
 		c.Warn("%s", splitNotice) // a node that has booted alone knows no resources yet
@@ -69,59 +73,11 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
 	if c.aboutLiveState() {
-		all, _ := c.Source.Problems(ctx) // the answer is valid without them
-		dropConfirmations(answer.Fencings, all)
-		reasons := dropUnready(&answer, q, all)
-		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
-			affects := func(a explain.Account) bool { return slices.Contains(p.Resources, status.BaseName(a.Resource)) }
-			relevant := p.Kind == problem.NoQuorum || reasons[p.ID()] || slices.ContainsFunc(answer.Accounts, affects)
-			return !relevant
-		})
 		if st, err := c.DaemonStatus(ctx); err == nil {
 			answer.Waits = waitsOf(answer, st.Transition)
 		}
 	}
 	return answer, nil
-}
-
-// dropConfirmations removes the suggestion to confirm a node's fencing by hand, unless one of the daemon's problems suggests the
-// same. Only the daemon knows whether the lost node still answers, in which case confirming would be unsafe.
-func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
-	for i, f := range fencings {
-		offers := func(p problem.Problem) bool { return p.Fix == problem.Fix{Action: problem.Confirm, Target: f.Node} }
-		if len(problems) > 0 && !slices.ContainsFunc(problems, offers) {
-			fencings[i].Command = ""
-		}
-	}
-}
-
-// dropUnready removes the suggestions that would move a resource to a node that is not ready for it. It returns the IDs
-// of the problems that were the reason.
-func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.Problem) map[string]bool {
-	reasons := map[string]bool{}
-	answer.Suggestions = slices.DeleteFunc(answer.Suggestions, func(s explain.Suggestion) bool {
-		objections := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return !p.SpeaksAgainst(p.Subject, s.Node) })
-		if len(objections) == 0 {
-			return false
-		}
-		move, _ := readiness.PredictMove(q.Root, s.Apply(q.Root), q.Now)
-		unready := false
-		for _, p := range objections {
-			cloned := isCloned(q.Root, p.Subject) // the clone already runs there, but the move would send clients to it
-			if slices.Contains(move.Starts[s.Node], p.Subject) || cloned {
-				reasons[p.ID()] = true
-				unready = true
-			}
-		}
-		return unready && len(move.Stops) > 0 // keep a suggestion that stops nothing
-	})
-	return reasons
-}
-
-func isCloned(root *cib.Element, primitive string) bool {
-	return slices.ContainsFunc(root.Path("configuration", "resources").Children(), func(top *cib.Element) bool {
-		return top.Name() != "primitive" && top.Name() != "group" && cib.FindID(top, primitive) != nil
-	})
 }
 
 // waitsOf names the running actions that an answer's resource is waiting for.
@@ -164,69 +120,59 @@ func (c *Call) splitPairNotice(ctx context.Context, root *cib.Element) string {
 }
 
 // schedulerInput returns the CIB and the time to schedule for: from --file, --input or --transition, or else the current ones.
-func (c *Call) schedulerInput(ctx context.Context) (*cib.Element, time.Time, error) {
+func (c *Call) schedulerInput(ctx context.Context) (inquiry.Case, error) {
 	file, _ := c.Flags.GetString("file")
 	if input, _ := c.Flags.GetString("input"); input != "" {
 		if file != "" {
-			return nil, time.Time{}, exit.Errorf(exit.Usage, "two files were given, %s and %s; specify only one", file, input)
+			return inquiry.Case{}, exit.Errorf(exit.Usage, "two files were given, %s and %s; specify only one", file, input)
 		}
 		file = input
 	}
 	number, _ := c.Flags.GetInt("transition")
 	switch {
 	case file != "" && number > 0:
-		return nil, time.Time{}, exit.Errorf(exit.Usage, "both a file and a transition were given; specify only one")
+		return inquiry.Case{}, exit.Errorf(exit.Usage, "both a file and a transition were given; specify only one")
 	case file != "":
 		doc, err := source.ReadFile(file)
 		if err != nil {
-			return nil, time.Time{}, exit.With(exit.NoInput, err)
+			return inquiry.Case{}, exit.With(exit.NoInput, err)
 		}
-		return parseSchedulerInput(doc, c.Now())
+		own, err := inquiry.Saved(doc, c.Now())
+		own.IsOwn = true
+		return own, err
 	case number > 0:
 		return c.savedInput(ctx, number)
 	}
 	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
-		return nil, time.Time{}, err
+		return inquiry.Case{}, err
 	}
-	return base.Root(), plannedAt(base.Root(), c.Now()), nil
-}
-
-// parseSchedulerInput parses a saved input. fallback is the time to use if the input records none.
-func parseSchedulerInput(doc []byte, fallback time.Time) (*cib.Element, time.Time, error) {
-	saved, err := cib.ParseCIB(doc)
-	if err != nil {
-		return nil, time.Time{}, err
-	}
-	return saved.Root(), plannedAt(saved.Root(), fallback), nil
-}
-
-// plannedAt returns the time in the attribute execution-date of a saved input, or fallback if there is none.
-func plannedAt(root *cib.Element, fallback time.Time) time.Time {
-	if at, err := strconv.ParseInt(root.Get("execution-date"), 10, 64); err == nil {
-		return time.Unix(at, 0).UTC()
-	}
-	return fallback
+	return inquiry.Unchanged(base.Root(), c.Now()), nil
 }
 
 // savedInput fetches the input of a transition from the local daemon. If several DC terms used the number, the newest wins.
-func (c *Call) savedInput(ctx context.Context, number int) (*cib.Element, time.Time, error) {
+func (c *Call) savedInput(ctx context.Context, number int) (inquiry.Case, error) {
 	client, err := c.Source.Client()
 	if err != nil {
-		return nil, time.Time{}, err
+		return inquiry.Case{}, err
+	}
+	if _, err := c.Source.ReadLocal(ctx); err != nil { // it shows whether the user is restricted
+		return inquiry.Case{}, err
 	}
 	files, err := client.Inputs(ctx)
 	if err != nil {
-		return nil, time.Time{}, source.WithExitCode(err)
+		return inquiry.Case{}, source.WithExitCode(err)
 	}
 	for _, f := range files {
 		if strings.HasSuffix(f.Name, "-"+strconv.Itoa(number)) {
 			doc, err := client.Input(ctx, f.Name)
 			if err != nil {
-				return nil, time.Time{}, source.WithExitCode(err)
+				return inquiry.Case{}, source.WithExitCode(err)
 			}
-			return parseSchedulerInput(doc, f.Time)
+			saved, err := inquiry.Saved(doc, f.Time)
+			saved.Input = f.Name
+			return saved, err
 		}
 	}
-	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; run the command on the node that was the DC at the time", number)
+	return inquiry.Case{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; run the command on the node that was the DC at the time", number)
 }

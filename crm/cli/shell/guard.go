@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/exit"
@@ -40,7 +41,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	s := status.Unpack(before, sh.Now())
 	var running, descriptions []string
 	for _, id := range removed { // containers come before their members
-		inListedContainer := func(outer string) bool { return contains(s, outer, change.FindResource(s, id)) }
+		inListedContainer := func(outer string) bool { return goal.Contains(s, outer, change.FindResource(s, id)) }
 		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, inListedContainer) {
 			running = append(running, id)
 			descriptions = append(descriptions, id+" is running on "+strings.Join(nodes, ", "))

@@ -84,7 +84,7 @@ func TestGuard(t *testing.T) {
 		{"--dry-run node delete n2", 64, 0, "nothing was done"},
 		{"--dry-run resource restart up", 64, 0, "nothing was done"},
 		{"--dry-run resource failcount up set n1 3 start", 64, 0, "nothing was done"},
-		{"--dry-run node standby n1 reboot", 64, 0, "nothing was done"},
+		{"--dry-run node standby n1 reboot", 0, 0, "up ( n1 -> n2 )"},
 		{"--dry-run cluster leave", 64, 0, "nothing was done"},
 		{"--dry-run cluster link add 192.0.2.1", 64, 0, "nothing was done"},
 	} {

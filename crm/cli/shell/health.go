@@ -23,6 +23,7 @@ import (
 	"systole/crm/readiness/standby"
 	"systole/crm/status"
 	"systole/crm/view/incident"
+	"systole/crm/view/verdict"
 	"systole/resources/plaintext"
 )
 
@@ -30,15 +31,7 @@ import (
 
 // healthAnswer is the output of crm health.
 type healthAnswer struct {
-	// State is one of OK, WARNING, CRITICAL or UNKNOWN, which correspond to exit statuses 0 to 3.
-	State string `json:"state"`
-	// Summary is the summary of the most severe problem, or the reason why the state is unknown.
-	Summary  string            `json:"summary"`
-	Problems []problem.Problem `json:"problems"`
-	// Failover is what would happen to each running service if its node failed now.
-	Failover []forecast.Service `json:"failover,omitempty"`
-	// Conditions say of each service whether it is serving, and whether it is ready to fail over.
-	Conditions []forecast.Conditions `json:"conditions,omitempty"`
+	verdict.Verdict
 	// Basis is a sentence that says whether Failover is based on the standby checks alone, or also on a drill.
 	Basis string `json:"basis,omitempty"`
 	// DisksEqual has, for each DRBD mirror whose disks have been compared, when they were last found equal.
@@ -52,15 +45,11 @@ type healthAnswer struct {
 	unchecked []string // NotChecked as it is printed, grouped by reason
 }
 
-// healthStates are the states of a Nagios plugin, by their exit statuses.
-var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
-
 // healthTimeout limits the whole command, because Nagios kills a plugin after 10 s by default. checksTimeout limits
-// --check. forecastTimeout limits the failover forecast if problems have already decided the state.
+// --check.
 const (
-	healthTimeout   = 9 * time.Second
-	checksTimeout   = 7 * time.Second
-	forecastTimeout = 4 * time.Second
+	healthTimeout = 9 * time.Second
+	checksTimeout = 7 * time.Second
 )
 
 func healthFlags(fs *pflag.FlagSet) {
@@ -71,95 +60,55 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	reports := c.checkStandbys(ctx)
-	problems, err := c.Source.Problems(ctx)
-	problems = standby.Update(problems, reports)
-	var outlook forecast.Forecast
-	var forecastErr error
-	switch {
-	case err != nil:
-	case len(problems) == 0:
-		outlook, err = c.awaitForecast(ctx, reports == nil)
-	default:
-		forecastCtx, cancel := context.WithTimeout(ctx, forecastTimeout)
-		defer cancel()
-		outlook, forecastErr = c.Source.Failover(forecastCtx, problems)
+	v, err := c.awaitVerdict(ctx, reports == nil)
+	if reports != nil {
+		v = standby.Rejudge(v, reports)
 	}
-	a := judgeHealth(problems, outlook, reports)
+	a := answerOf(v, reports)
 	c.describeFailover(ctx, &a)
-	if forecastErr != nil {
-		const gap = "the failovers: systoled has given no forecast"
-		a.NotChecked, a.unchecked = append(a.NotChecked, gap), append(a.unchecked, gap)
-	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		a.State, a.Summary = "CRITICAL", `systoled does not answer in time; see "journalctl -u systoled"`
+		a.State, a.Summary = verdict.Critical, `systoled does not answer in time; see "journalctl -u systoled"`
 	case exit.Of(err) == exit.Disconnect:
-		a.State, a.Summary = "CRITICAL", err.Error()
+		a.State, a.Summary = verdict.Critical, err.Error()
 	case err != nil:
-		a.State, a.Summary = "UNKNOWN", err.Error()
-	case a.State == "OK":
+		a.State, a.Summary = verdict.Unknown, err.Error()
+	case a.State == verdict.OK:
 		return a, nil
 	}
-	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrStatusOnly)
+	return a, exit.With(exit.Code(slices.Index(verdict.States, a.State)), ErrStatusOnly)
 }
 
-// awaitForecast fetches the failover forecast. Just after a change, it is not yet known whether a service is serving or ready to
-// fail over. If mayWait is true, awaitForecast then polls for a few seconds.
-func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Forecast, error) {
+// awaitVerdict fetches the verdict. Just after a change, it is not yet known whether a service is serving or ready to fail over. If
+// mayWait is true, it then polls for a few seconds.
+func (c *Call) awaitVerdict(ctx context.Context, mayWait bool) (verdict.Verdict, error) {
 	const firstResultsWithin, pause = 3 * time.Second, 250 * time.Millisecond
 	isUnknown := func(v forecast.Conditions) bool {
 		return v.Serving.Status == forecast.ConditionUnknown || v.Ready.Status == forecast.ConditionUnknown
 	}
 	for began := time.Now(); ; {
-		f, err := c.Source.Failover(ctx, nil)
-		waits := mayWait && slices.ContainsFunc(f.Conditions, isUnknown) && time.Since(began) < firstResultsWithin
-		if !waits || !wake.Sleep(ctx, pause) {
-			return f, err
+		v, err := c.Source.Health(ctx)
+		mayChange := v.State == verdict.OK && slices.ContainsFunc(v.Conditions, isUnknown)
+		if waits := mayWait && mayChange && time.Since(began) < firstResultsWithin; !waits || !wake.Sleep(ctx, pause) {
+			return v, err
 		}
 	}
 }
 
-// judgeHealth computes the result. The state is OK only if there is no problem and all requested checks have finished.
-func judgeHealth(problems []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
-	gaps := standby.Gaps(reports)
-	for _, gap := range gaps {
-		outlook = outlook.Without(gap.Resource, gap.Node)
-	}
-	a := healthAnswer{Problems: problems, Failover: outlook.Services, Conditions: outlook.Conditions}
-	unchecked := slices.Concat(gaps, standby.With(reports, readiness.NotChecked))
+// answerOf adds to a verdict what was not checked.
+func answerOf(v verdict.Verdict, reports []standby.Report) healthAnswer {
+	a := healthAnswer{Verdict: v}
+	unchecked := slices.Concat(standby.Gaps(reports), standby.With(reports, readiness.NotChecked))
 	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked, len(problems) == 0)...)
-	for _, v := range outlook.Conditions {
+	a.unchecked = append(byReason(unchecked), notSeenServing(v.Conditions, unchecked, len(v.Problems) == 0)...)
+	for _, service := range v.Conditions {
 		if reports != nil {
-			a.notes = append(a.notes, v.Notes...)
+			a.notes = append(a.notes, service.Notes...)
 		}
-	}
-	switch {
-	case len(problems) > 0:
-		a.State, a.Summary = strings.ToUpper(string(problems[0].Severity)), problems[0].Summary
-	case firstFailedCondition(outlook.Conditions) != "":
-		a.State, a.Summary = "WARNING", firstFailedCondition(outlook.Conditions)
-	case len(gaps) > 0:
-		a.State, a.Summary = "UNKNOWN", "The standby checks did not finish"
-	default:
-		a.State, a.Summary = "OK", "There are no problems"
 	}
 	return a
-}
-
-// firstFailedCondition returns the evidence for the first service that is not serving or not ready to fail over, or "". The daemon may not
-// have listed such a fault as a problem yet.
-func firstFailedCondition(all []forecast.Conditions) string {
-	for _, v := range all {
-		for _, c := range []forecast.Condition{v.Serving, v.Ready} {
-			if c.Status == forecast.ConditionFalse {
-				return c.Evidence
-			}
-		}
-	}
-	return ""
 }
 
 // notSeenServing explains, in one line for each reason, why it is unknown whether services answer their clients. It
@@ -253,7 +202,7 @@ func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
 func printHealth(c *Call, a healthAnswer) error {
 	layout, height := c.screen()
 	text := healthText(layout, a)
-	if a.State == "CRITICAL" && len(a.Problems) > 0 && height > 0 && strings.Count(text, "\n") >= height {
+	if a.State == verdict.Critical && len(a.Problems) > 0 && height > 0 && strings.Count(text, "\n") >= height {
 		layout.Brief = true
 		text = incidentsText(layout, a) + `"crm health | less" shows all details.` + "\n"
 	}
@@ -267,7 +216,7 @@ func printHealth(c *Call, a healthAnswer) error {
 // incidentsText renders the problems, grouped into incidents. The first line is the worst one, or the command's own error.
 func incidentsText(layout incident.Layout, a healthAnswer) string {
 	all := incident.Group(a.Problems)
-	text := layout.Wrap("", a.State+": "+a.Summary)
+	text := layout.Wrap("", string(a.State)+": "+a.Summary)
 	for i, inc := range all {
 		switch {
 		case i == 0 && a.Summary == a.Problems[0].Summary:
@@ -336,8 +285,8 @@ func (c *Call) warnIfStale(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	all, _ := c.Source.Problems(ctx) // the output is valid without them
-	for _, p := range all {
+	v, _ := c.Source.Health(ctx) // the output is valid without it
+	for _, p := range v.Problems {
 		nodeIsSilent := p.Kind == problem.NoQuorum || p.Kind == problem.PairWaits || p.Kind == problem.Unfenced
 		if nodeIsSilent && p.Severity == problem.Critical {
 			c.Warn("this is only the last known state. %s; see crm health", p.Summary)

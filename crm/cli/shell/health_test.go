@@ -10,6 +10,7 @@ import (
 	"systole/crm/readiness"
 	"systole/crm/readiness/standby"
 	"systole/crm/view/incident"
+	"systole/crm/view/verdict"
 )
 
 // Nagios takes what follows a bar for performance data, whereas a person needs the bar to paste a command.
@@ -17,7 +18,7 @@ func TestBarInHealth(t *testing.T) {
 	for terminal, want := range map[bool]string{true: "WARNING: run dump | load\n", false: "WARNING: run dump ¦ load\n"} {
 		sh, out, _ := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
 		sh.IO.Terminal = terminal
-		if err := printHealth(&Call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
+		if err := printHealth(&Call{Shell: sh}, healthAnswer{Verdict: verdict.Verdict{State: "WARNING", Summary: "run dump | load"}}); err != nil || out.String() != want {
 			t.Errorf("terminal %v: printed %q, want %q; error: %v", terminal, out, want, err)
 		}
 	}
@@ -34,7 +35,7 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		report  standby.Report
-		state   string
+		state   verdict.State
 		verdict forecast.Verdict
 	}{
 		"passed":                {found("web", readiness.Passed), "OK", forecast.Ready},
@@ -62,7 +63,7 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 func TestFalseConditionIsNotOK(t *testing.T) {
 	closed := forecast.Condition{Status: forecast.ConditionFalse, Evidence: "the port is closed"}
 	for _, c := range []forecast.Conditions{{Serving: closed}, {Ready: closed}} {
-		if got := judgeHealth(nil, forecast.Forecast{Conditions: []forecast.Conditions{c}}, nil); got.State != "WARNING" || got.Summary != closed.Evidence {
+		if got := judgeHealth(nil, forecast.Forecast{Conditions: []forecast.Conditions{c}}, nil); got.State != "WARNING" || !strings.HasSuffix(got.Summary, closed.Evidence) {
 			t.Errorf("got %+v", got)
 		}
 	}
@@ -81,14 +82,18 @@ func TestOneReasonIsOneLine(t *testing.T) {
 }
 
 func TestTableOnNarrowTerminal(t *testing.T) {
-	a := healthAnswer{
+	a := healthAnswer{Verdict: verdict.Verdict{
 		Problems: []problem.Problem{{Kind: problem.Down, Severity: problem.Critical, Services: []string{"www"}}},
 		Failover: []forecast.Service{{Name: "www", Node: "a", Verdict: forecast.AtRisk}, {Name: "db", Node: "a", To: "b", Verdict: forecast.Manual}},
-	}
+	}}
 	got := failoverTable(incident.Layout{Width: 50}, a)
 	for _, want := range []string{"www      a     none (the service is down)\n", "db       a\n  manual, to b after \"stonith_admin --confirm a\""} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:%s", want, got)
 		}
 	}
+}
+
+func judgeHealth(open []problem.Problem, f forecast.Forecast, reports []standby.Report) healthAnswer {
+	return answerOf(standby.Rejudge(verdict.Of(f.Given(open)), reports), reports)
 }

@@ -9,27 +9,23 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/service/apiserver"
 )
 
-// slowForecast is a daemon that knows of a problem, and never finishes its forecast.
+// slowForecast is a daemon that never finishes its forecast, and so has no verdict.
 type slowForecast struct{ apiserver.Backend }
-
-func (slowForecast) Problems(context.Context) ([]problem.Problem, error) {
-	return []problem.Problem{{Kind: problem.Machine, Severity: problem.Warning, Summary: "Node b has lost its address"}}, nil
-}
 
 func (slowForecast) Failover(ctx context.Context, _ bool) (forecast.Forecast, error) {
 	<-ctx.Done()
 	return forecast.Forecast{}, ctx.Err()
 }
 
-func TestHealthWithoutForecast(t *testing.T) {
+func TestHealthWithoutVerdictIsCritical(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -40,8 +36,10 @@ func TestHealthWithoutForecast(t *testing.T) {
 	go server.Serve(l)
 	var out bytes.Buffer
 	io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &out, Name: "crm", Env: func(name string) string { return map[string]string{"SYSTOLE_SOCKET": socket}[name] }}
-	code := cmdtree.Run(t.Context(), &io, []string{"health"})
-	if got := out.String(); code != 1 || !strings.HasPrefix(got, "WARNING: Node b has lost its address\n") || !strings.Contains(got, "no forecast") {
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	code := cmdtree.Run(ctx, &io, []string{"health"})
+	if got := out.String(); code != 2 || !strings.HasPrefix(got, "CRITICAL: systoled does not answer in time") {
 		t.Errorf("exit status %d:\n%s", code, got)
 	}
 }

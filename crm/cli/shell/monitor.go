@@ -16,11 +16,9 @@ import (
 	"systole/crm/cli/shell/monitor"
 	"systole/crm/cli/tools/crmmon"
 	"systole/crm/exit"
-	"systole/crm/service/failover"
 	"systole/crm/service/lvs"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"
-	"systole/crm/view/health"
 )
 
 // runMonitor implements "crm monitor": it connects the full-screen view of package monitor to the daemon.
@@ -59,15 +57,18 @@ func (c *Call) fetchSnapshot(ctx context.Context) (*monitor.Snapshot, error) {
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	snapshot := &monitor.Snapshot{Board: v.Board(), HealthyHeadline: health.HealthyHeadline(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	snapshot := &monitor.Snapshot{Board: v.Board(), Weights: lvs.Weights(v.Status.Source, v.Updated)}
 	snapshot.Farm = lvs.FarmText(v.Status)
 	if snapshot.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.WithExitCode(err)))
 	}
-	if snapshot.Problems, err = c.Source.Problems(ctx); err != nil {
+	if snapshot.Verdict, err = c.Source.Health(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	snapshot.Failover = failover.Summary(ctx, client, snapshot.Status)
+	snapshot.Headline = snapshot.Verdict.Headline(v.Status)
+	if snapshot.Status.Quorum {
+		snapshot.Failover = snapshot.Forecast().Summary()
+	}
 	if snapshot.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
 		snapshot.Events = nil // the board is useful without them
 	}

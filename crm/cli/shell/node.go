@@ -8,9 +8,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -88,7 +88,7 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 }
 
 // setNodeFlag returns a command that sets an attribute, such as standby, on nodes. goalMakers give each node's goals for -w.
-func setNodeFlag(comment, name, value string, goalMakers ...func(node string) goal) func(context.Context, *Call) error {
+func setNodeFlag(comment, name, value string, goalMakers ...func(node string) goal.Goal) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
 		lifetime := ""
 		if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
@@ -108,9 +108,9 @@ func setNodeFlag(comment, name, value string, goalMakers ...func(node string) go
 		if err != nil {
 			return err
 		}
-		var goals []goal
+		var goals []goal.Goal
 		for _, goalFor := range goalMakers {
-			goals = append(goals, allOf(&nodes, goalFor))
+			goals = append(goals, goal.AllOf(&nodes, goalFor))
 		}
 		edit := func(root *cib.Element) (*cib.Element, error) {
 			for _, node := range nodes {
@@ -118,7 +118,7 @@ func setNodeFlag(comment, name, value string, goalMakers ...func(node string) go
 				if err != nil {
 					return nil, err
 				}
-				root = setEverywhere(root, n, name, value, c.Now())
+				root = change.SetNodeAttribute(root, n, name, value, c.Now())
 			}
 			return root, nil
 		}
@@ -127,11 +127,29 @@ func setNodeFlag(comment, name, value string, goalMakers ...func(node string) go
 				return err
 			}
 		}
+		if lifetime == "reboot" && c.opts.dryRun {
+			return c.previewStatusChange(ctx, attributeEntries(nodes, record.AttrChange{Name: name, Value: value})...)
+		}
 		if lifetime == "reboot" {
 			return c.runAndAwait(ctx, func() error { return c.setTransient(ctx, nodes, name, value) }, goals...)
 		}
-		return c.update(ctx, comment, edit, goals...)
+		p := proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, goals: goals}
+		if !cib.True(value) { // see clearNodeFlag
+			p.afterwards = func(root *cib.Element) *cib.Element {
+				return applied(root, attributeEntries(nodes, record.AttrChange{Name: name, Delete: true}))
+			}
+		}
+		_, err = c.store(ctx, c.Source, p)
+		return err
 	}
+}
+
+// attributeEntries returns the log entries that change a transient attribute of some nodes.
+func attributeEntries(nodes []string, change record.AttrChange) (all []record.Entry) {
+	for _, node := range nodes {
+		all = append(all, record.Entry{Kind: record.KindAttrs, Attrs: &record.Attrs{Node: node, Changes: []record.AttrChange{change}}})
+	}
+	return all
 }
 
 // setTransient sets an attribute that lasts until a node restarts. It changes nothing if one of the nodes is unknown.
@@ -162,6 +180,10 @@ func clearNodeFlag(comment, name string) func(context.Context, *Call) error {
 		err := c.withoutWait(func() error { return clearPermanent(ctx, c) })
 		if exit.Of(err) == exit.Quorum && c.transientClearSuffices(ctx, name) {
 			err = nil
+			if c.opts.dryRun {
+				nodes, _ := c.nodesNamed(ctx) // it has just worked
+				return c.previewStatusChange(ctx, attributeEntries(nodes, record.AttrChange{Name: name, Delete: true})...)
+			}
 		}
 		if err != nil || c.opts.dryRun {
 			return err
@@ -219,15 +241,6 @@ func (c *Call) clearTransientFlag(ctx context.Context, base *cib.CIB, node, name
 		}
 	}
 	return nil
-}
-
-// setEverywhere gives an attribute of a node one value in all sets that have it, and makes sure that this value is in force.
-func setEverywhere(root, node *cib.Element, name, value string, now time.Time) *cib.Element {
-	a, changed := change.NodeAttr(node.ID(), name, false), node
-	for _, f := range change.Find(node, a) {
-		changed, _, _ = change.Set(changed, change.Attr{Tag: a.Tag, Set: f.Set.ID(), ID: f.Pair.ID(), Name: name}, value)
-	}
-	return change.Put(change.With(root, node, changed), changed, a, value, nil, now)
 }
 
 // nodeAttribute makes the command attribute, status-attr or utilization. kind holds the options for crm_attribute.
@@ -345,7 +358,7 @@ func nodeFence(ctx context.Context, c *Call) error {
 	}
 	err = c.runAndAwait(ctx, func() error {
 		return c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.Args[0], "-n", "terminate", "-v", "true")
-	}, fenced(c.Args[0]))
+	}, goal.Fenced(c.Args[0]))
 	if err == nil && c.Source.Live() && !c.opts.wait {
 		c.Info("the cluster is fencing %s; to see the result: stonith_admin --history %[1]s", c.Args[0])
 	}

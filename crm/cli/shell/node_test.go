@@ -21,7 +21,7 @@ func TestNodeSwitchOverridesAnIDRef(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		v := effective.Read(setEverywhere(root, change.Node(root, "a"), "standby", "off", time.Time{}), time.Time{})
+		v := effective.Read(change.SetNodeAttribute(root, change.Node(root, "a"), "standby", "off", time.Time{}), time.Time{})
 		if a, b := v.Node("a")["standby"], v.Node("b")["standby"]; a != "off" || b != "on" {
 			t.Errorf("%s: standby is %s on a and %s on b, want off and on", sets, a, b)
 		}

@@ -11,18 +11,18 @@ import (
 
 // This file warns before a node is stopped or leaves the cluster, if services would stop without it.
 
-// warnOfOutage prints a warning if services would stop without the nodes, and reports whether it did. No nodes means this node.
-// If the daemon does not answer it prints nothing, because that must not keep a node from being stopped.
-func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) bool {
+// outageWarnings returns a warning if services would stop without the nodes. No nodes means this node. If the daemon does not answer
+// it returns none, because that must not keep a node from being stopped.
+func (c *Call) outageWarnings(ctx context.Context, how forecast.Departure, nodes ...string) []string {
 	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()
 	st, err := c.DaemonStatus(ctx)
 	if err != nil {
-		return false
+		return nil
 	}
 	doc, err := c.Source.ReadLocal(ctx)
 	if err != nil {
-		return false
+		return nil
 	}
 	f := forecast.Facts{Status: status.Unpack(doc.Root(), c.Now()), Voters: st.Voters(), Auxiliaries: st.Auxiliaries()}
 	if st.Pair != nil {
@@ -35,17 +35,27 @@ func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes .
 		nodes = []string{st.Node}
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
-	outage := forecast.Depart(f, how, nodes...).String()
-	if outage != "" {
-		c.Warn("%s", outage)
+	if outage := forecast.Depart(f, how, nodes...).String(); outage != "" {
+		return []string{outage}
 	}
-	return outage != ""
+	return nil
+}
+
+func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) {
+	for _, text := range c.outageWarnings(ctx, how, nodes...) {
+		c.Warn("%s", text)
+	}
 }
 
 // AskAboutOutage warns if services would stop, and asks a person whether to go ahead. It never refuses a script.
 func (c *Call) AskAboutOutage(ctx context.Context, how forecast.Departure, nodes ...string) error {
-	if !c.warnOfOutage(ctx, how, nodes...) || c.Force() || c.Prompt(ctx) == nil {
+	if c.Force() || c.Prompt(ctx) == nil {
+		c.warnOfOutage(ctx, how, nodes...)
 		return nil
 	}
-	return c.Confirm(ctx, "Go ahead anyway (y/n)? ")
+	current := func() []string { return c.outageWarnings(ctx, how, nodes...) }
+	if warnings := current(); warnings != nil {
+		return c.confirmWarnings(ctx, warnings, current)
+	}
+	return nil
 }

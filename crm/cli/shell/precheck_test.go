@@ -30,12 +30,26 @@ func TestBlockersAskWarnOrRefuse(t *testing.T) {
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}
-		err := c.confirmOrRefuse(t.Context(), []readiness.Blocker{{Weight: want.weight, Text: "the reason"}})
+		err := c.confirmOrRefuse(t.Context(), func() []readiness.Blocker { return []readiness.Blocker{{Weight: want.weight, Text: "the reason"}} })
 		if err != nil {
 			output.WriteString(err.Error())
 		}
 		if (exit.Of(err) == exit.Unsafe) != want.refused || strings.Count(output.String(), "the reason") != 1 {
 			t.Errorf("%+v: %v; it said %q", want, err, &output)
 		}
+	}
+}
+
+func TestAYesHoldsOnlyForWhatWasShown(t *testing.T) {
+	var output strings.Builder
+	c := Call{Shell: &Shell{IO: &cli.IO{Err: &output}}, Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+	fault, answer := "a file differs", "y"
+	c.prompter = func(string) (given string, _ error) {
+		given, answer, fault = answer, "n", "all services would stop"
+		return given, nil
+	}
+	err := c.confirmOrRefuse(t.Context(), func() []readiness.Blocker { return []readiness.Blocker{{Weight: readiness.Harmful, Text: fault}} })
+	if exit.Of(err) != exit.Unsafe || !strings.Contains(output.String(), fault) {
+		t.Errorf("%v; it said %q", err, &output)
 	}
 }

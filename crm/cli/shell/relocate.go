@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/readiness"
@@ -76,7 +77,7 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 	goalChecked := false // crm -w checks the goal only after the commit, so an error then leaves the constraint in place
 	err = c.update(ctx, "resource move", edit, func(s *status.Status) []string {
 		goalChecked = true
-		hasLeft, hasArrived := notRunningOn(r.Resource, result.Banned), movedTo(r.Resource, r.Node)
+		hasLeft, hasArrived := goal.NotRunningOn(r.Resource, result.Banned), goal.MovedTo(r.Resource, r.Node)
 		if missed := hasLeft(s); missed != nil || ban {
 			return missed
 		}
@@ -137,8 +138,10 @@ func resourceClear(ctx context.Context, c *Call) error {
 			if _, err := mustExist(root, id); err != nil {
 				return nil, err
 			}
-			next, removed := change.Clear(root, change.ClearFilter{Resource: id, Node: node})
-			root, ids = next, append(ids, removed...)
+			for _, part := range change.WithMembers(root, id) {
+				next, removed := change.Clear(root, change.ClearFilter{Resource: part, Node: node})
+				root, ids = next, append(ids, removed...)
+			}
 		}
 		return root, nil
 	})

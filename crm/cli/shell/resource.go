@@ -8,11 +8,13 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/tools"
+	record "systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"
@@ -48,8 +50,35 @@ func resourceCleanup(option string) func(context.Context, *Call) error {
 		if err != nil {
 			return err
 		}
-		return c.runAndAwait(ctx, run, allOf(&ids, recovered))
+		if c.opts.dryRun {
+			return c.previewCleanup(ctx, ids, append(rest, "", "")[1], len(options) > 1)
+		}
+		return c.runAndAwait(ctx, run, goal.AllOf(&ids, goal.Recovered))
 	}
+}
+
+// previewCleanup shows what follows once the failures of some resources are forgotten. It assumes that the probes find a failing
+// resource stopped, and others as recorded. Unless alone is true, a resource stands for its whole group or clone.
+func (c *Call) previewCleanup(ctx context.Context, ids []string, node string, alone bool) error {
+	base, err := c.Source.ReadLocal(ctx)
+	if err != nil {
+		return err
+	}
+	v, s := effective.Read(base.Root(), c.Now()), status.Unpack(base.Root(), c.Now())
+	var entries []record.Entry
+	for _, id := range ids {
+		targets := []string{id}
+		if id != "" && !alone {
+			targets = v.WholeResource(id)
+		}
+		for _, target := range targets {
+			r := change.FindResource(s, target)
+			isFailing := r != nil && r.Failed
+			cleanup := record.Cleanup{Node: node, Resource: target, FailedOnly: isFailing, FailuresOnly: !isFailing}
+			entries = append(entries, record.Entry{Kind: record.KindCleanup, Cleanup: &cleanup})
+		}
+	}
+	return c.previewStatusChange(ctx, entries...)
 }
 
 // prepareResourceTool checks the arguments [RESOURCE [NODE]], and returns the IDs that RESOURCE stands for, or one empty ID for all
@@ -118,7 +147,7 @@ func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 			return err
 		}
 		args := append(slices.Clone(kind), "--resource", rsc)
-		var goals []goal
+		var goals []goal.Goal
 		switch {
 		case verb == "set" && len(c.Args) == 4:
 			tag := map[string]string{"": "instance_attributes", "--meta": "meta_attributes", "--utilization": "utilization"}[strings.Join(kind, "")]
@@ -126,7 +155,7 @@ func resourceAttribute(kind ...string) func(context.Context, *Call) error {
 				return err
 			}
 			args = append(args, "--set-parameter", name, "--parameter-value="+c.Args[3])
-			goalFor := roleGoals[effective.ParseRole(c.Args[3])]
+			goalFor := goal.OfRole[effective.ParseRole(c.Args[3])]
 			if goalFor != nil && tag == "meta_attributes" && name == "target-role" {
 				goals = append(goals, goalFor(rsc))
 			}
@@ -265,7 +294,7 @@ func resourceRestart(ctx context.Context, c *Call) error {
 			}
 		}
 		return nil
-	}, allOf(&ids, func(id string) goal { return movedTo(id, "") }))
+	}, goal.AllOf(&ids, func(id string) goal.Goal { return goal.MovedTo(id, "") }))
 }
 
 func resourceScores(ctx context.Context, c *Call) error {

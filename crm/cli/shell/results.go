@@ -4,15 +4,17 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
 	"systole/crm/cib"
 	"systole/crm/cli/tools/crmmon"
 	"systole/crm/clitext"
+	"systole/crm/control/planner"
 	"systole/crm/exit"
 	"systole/crm/scheduler"
 	"systole/crm/score"
+	"systole/crm/service/inquiry"
 	"systole/crm/status"
 	"systole/crm/view/display"
 )
@@ -145,28 +147,13 @@ func editedFindings(ctx context.Context, c *Call) ([]finding, error) {
 	return findings(verify.Check(ctx, e.root(), c.Agents))
 }
 
-// planned is an action that the cluster would take.
-type planned struct {
-	// Action is the type of action, such as Start, Stop, Move or Promote.
-	Action string `json:"action"`
-	// Resource is the affected resource or, for a fencing action, the node to be fenced.
-	Resource string `json:"resource"`
-	// Detail is the node on which the action takes place, or both nodes for a move, such as "a -> b".
-	Detail string `json:"detail"`
-	Reason string `json:"reason"`
-	// Blocked is true if the action is needed but cannot be carried out.
-	Blocked bool `json:"blocked"`
+// plan returns what the cluster would do if its CIB became after.
+func (c *Call) plan(ctx context.Context, before, after *cib.Element) ([]inquiry.Action, error) {
+	actions, err := source.Ask(ctx, c.Source, inquiry.Effect, inquiry.Case{Before: before, After: after, Now: c.Now()}, struct{}{})
+	return actions.After, err
 }
 
-func plan(root *cib.Element, now time.Time) []planned {
-	var all []planned
-	for _, x := range scheduler.Schedule(root, now, scheduler.Options{}).Plan.Changes {
-		all = append(all, planned{x.Verb, x.Subject, x.Detail, x.Reason, x.Blocked})
-	}
-	return all
-}
-
-func simulateAnswer(ctx context.Context, c *Call) ([]planned, error) {
+func simulateAnswer(ctx context.Context, c *Call) ([]inquiry.Action, error) {
 	if len(c.Args) > 0 {
 		return nil, exit.Errorf(exit.Usage, "JSON output shows only what the cluster would do now; for what-if simulations, use --output-as=xml instead of -o json")
 	}
@@ -174,10 +161,10 @@ func simulateAnswer(ctx context.Context, c *Call) ([]planned, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan(base.Root(), c.Now()), nil
+	return c.plan(ctx, base.Root(), base.Root())
 }
 
-func editedPlan(ctx context.Context, c *Call) ([]planned, error) {
+func editedPlan(ctx context.Context, c *Call) ([]inquiry.Action, error) {
 	if more := subtract(c.Args, []string{"actions", "nograph"}); len(more) > 0 {
 		c.Warn("ignoring %q, because JSON output contains only the actions", more[0])
 	}
@@ -185,7 +172,7 @@ func editedPlan(ctx context.Context, c *Call) ([]planned, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan(e.root(), c.Now()), nil
+	return c.plan(ctx, e.base.Root(), e.root())
 }
 
 // allocation is the score of a resource on a node at one stage of scheduling.
@@ -203,7 +190,7 @@ func scoresAnswer(ctx context.Context, c *Call) ([]allocation, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := scheduler.Schedule(base.Root(), c.Now(), scheduler.Options{})
+	result := planner.Make(status.Unpack(base.Root(), c.Now()), scheduler.Options{})
 	var all []allocation
 	for _, r := range result.Placement.Scores() {
 		a := allocation{Resource: result.Status.Resources[r.Resource].ID, Stage: string(r.Stage), Score: score.Score(r.Score).String()}

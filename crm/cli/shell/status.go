@@ -10,7 +10,7 @@ import (
 	"systole/crm/admin/verify"
 	"systole/crm/api"
 	"systole/crm/cli/tools/crmmon"
-	"systole/crm/problem"
+	"systole/crm/view/verdict"
 )
 
 // statusWords maps the arguments of "crm status" to options of crm_mon.
@@ -34,8 +34,8 @@ func showStatus(ctx context.Context, c *Call) error {
 		args = append(args, words...)
 	}
 	daemon := &crmmon.Daemon{
-		Status:   sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
-		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.Source.Problems(ctx) }),
+		Status: sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
+		Health: sync.OnceValues(func() (verdict.Verdict, error) { return c.Source.Health(ctx) }),
 	}
 	forPeople := !slices.ContainsFunc(c.Args, isMachineFormat)
 	if forPeople {
@@ -45,10 +45,10 @@ func showStatus(ctx context.Context, c *Call) error {
 		return err
 	}
 	st, _ := daemon.Status() // errors are ignored, because crm_mon has already printed the status
-	problems, _ := daemon.Problems()
-	c.PrintProblems(problems, statusWarnings(st))
-	if c.IO.Terminal && len(problems) == 0 && daemon.Verdict != "" { // the first line may have scrolled away
-		c.IO.Printf("\n%s\n", daemon.Verdict)
+	v, _ := daemon.Health()
+	c.PrintProblems(v.Problems, statusWarnings(st))
+	if c.IO.Terminal && v.State == verdict.OK { // the first line may have scrolled away
+		c.IO.Printf("\n%s\n", daemon.Headline)
 	}
 	return nil
 }

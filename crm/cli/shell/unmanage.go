@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/status"
@@ -42,16 +43,16 @@ func (c *Call) setUnmanaged(ctx context.Context, words []string, attr unmanageAt
 		keepsMemberValue = nil
 	}
 	ids, after, err := c.changeEach(ctx, words, func(root *cib.Element, id string) (*cib.Element, error) {
-		e, err := metaOwner(root, id)
+		e, err := change.MetaOwner(root, id)
 		if err != nil {
 			return nil, err
 		}
 		for _, other := range conflicting {
 			if c.opts.force {
-				root = dropMeta(root, e.ID(), other.name)
+				root = change.DropMeta(root, e.ID(), other.name)
 			}
 		}
-		return withMeta(root, id, attr.name, strconv.FormatBool(on == attr.unmanagedValue), keepsMemberValue, c.Now())
+		return change.WithMeta(root, id, attr.name, strconv.FormatBool(on == attr.unmanagedValue), keepsMemberValue, c.Now())
 	}, nil)
 	if !on {
 		c.warnIfUnmanaged(after, ids)
@@ -67,8 +68,8 @@ func (sh *Shell) warnIfUnmanaged(root *cib.Element, ids []string) {
 	s := status.Unpack(root, sh.Now())
 	var warned []string
 	for _, id := range ids {
-		for _, p := range primitivesIn(s, id) {
-			for _, why := range subtract(unmanagedReasons(s, p.instances[0]), warned) {
+		for _, p := range goal.Instances(s, id) {
+			for _, why := range subtract(unmanagedReasons(s, p), warned) {
 				sh.Warn("the cluster is not managing %s", why)
 				warned = append(warned, why)
 			}

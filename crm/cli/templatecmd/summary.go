@@ -9,7 +9,6 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
-	"systole/crm/service/failover"
 	"systole/crm/setup/template"
 	"systole/crm/status"
 )
@@ -92,7 +91,7 @@ func (s *session) awaitServing(ctx context.Context, site template.Site) (c forec
 
 func (s *session) conditionsOf(ctx context.Context, site template.Site) forecast.Conditions {
 	service, _, _ := s.serviceOf(ctx, site)
-	f, err := failover.Ask(ctx, s.client)
+	f, err := s.Source.Health(ctx)
 	if i := slices.IndexFunc(f.Conditions, func(c forecast.Conditions) bool { return c.Service == service.Name }); i >= 0 {
 		return f.Conditions[i]
 	}

@@ -15,7 +15,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/clustercmd"
-	"systole/crm/cli/shell"
 	"systole/crm/exit"
 	"systole/crm/redact"
 	"systole/crm/service/cluster"
@@ -260,7 +259,14 @@ func (s *session) load(ctx context.Context, site template.Site, plan template.Pl
 	work.Before = slices.Concat(plan.Properties, work.Before)
 	commit := func() error {
 		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun)
-		return s.RunScript(ctx, shell.Script{Name: "site.crm", Text: script})
+		d, err := s.NewDraft(ctx)
+		if err == nil {
+			err = define(d.Objects, script)
+		}
+		if err != nil {
+			return err
+		}
+		return d.Commit(ctx)
 	}
 	switch err := s.runWork(ctx, work, commit); {
 	case err == nil:

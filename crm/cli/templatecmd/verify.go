@@ -2,15 +2,19 @@ package templatecmd
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"systole/crm/admin/change"
 	"systole/crm/admin/verify"
 	"systole/crm/cib"
 	"systole/crm/cli/ra"
 	"systole/crm/cli/shell"
+	"systole/crm/clitext"
 	"systole/crm/effective"
+	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/service/secret"
 	"systole/crm/setup/template"
@@ -46,8 +50,29 @@ func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify
 
 // loadOffline loads a site into an empty CIB in memory.
 func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
-	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
-	return c.OnEmptyCIB(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
+	d := clitext.NewDraft(nil)
+	d.Resolve = func(agentType string) (class, provider string) { return c.Agents.Resolve(ctx, agentType) }
+	if err := define(d, "node "+strings.Join(site.Nodes, "\nnode ")+"\n"+site.Assumed+"\n"+site.Script()); err != nil {
+		return nil, err
+	}
+	empty := cib.Empty().Root()
+	return cib.FromRoot(change.With(empty, empty.Child("configuration"), d.Configuration()))
+}
+
+// define adds the objects and node attributes of a site's script to a draft.
+func define(d *clitext.Draft, script string) error {
+	statements, err := clitext.Statements(script)
+	for _, s := range statements {
+		args := s.Args()
+		if len(args) == 0 && slices.Contains([]string{"configure", "node", "commit", "up"}, s.Keyword()) {
+			continue // it guides those who run the script with crm -f
+		}
+		if setsAttribute := s.Keyword() == "attribute" && len(args) == 4 && args[1] == "set"; setsAttribute {
+			s = clitext.FromArgs([]string{"node", args[0], "attributes", args[2] + "=" + args[3]})
+		}
+		err = errors.Join(err, d.Define(s, clitext.Create))
+	}
+	return exit.With(exit.Usage, err)
 }
 
 // secretsOf returns "RESOURCE PARAMETER" for every reference to a secret.

@@ -7,6 +7,7 @@ import { whatIf } from "./whatif.js";
 import { load } from "./load.js";
 import { events } from "./events.js";
 import { configuration, history } from "./configuration.js";
+import { open } from "./dialog.js";
 import "./detail.js";
 
 const $ = (id) => document.getElementById(id);
@@ -33,7 +34,7 @@ let data = {}; // the open page's fetched value or error, and the version and ti
 
 async function fetchPage() {
   const { name, filters } = place(), [, page] = pages[name], mine = data, version = page.version?.(filters) ?? "";
-  if (state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < minReloadInterval) return;
+  if (mine.page !== name || state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < minReloadInterval) return;
   Object.assign(mine, { waiting: true, version, at: Date.now() });
   Object.assign(mine, await page.load(filters).then((value) => ({ value, error: null }), (e) => ({ error: e.message, version: null })), { waiting: false });
   if (mine === data) show(); // unless the user has opened another page in the meantime
@@ -41,6 +42,7 @@ async function fetchPage() {
 
 function show() {
   const p = state.picture, { name, filters } = place(), [, page] = pages[name];
+  if (data.page !== name) data = { page: name }; // a redraw can come before the event "hashchange"
   const [lost, notice] = state.silence ? silence() : [];
   document.body.classList.toggle("stale", Boolean(lost));
   $("contact").hidden = !lost;
@@ -82,7 +84,9 @@ function signedIn(who) {
   listen();
 }
 
-function signedOut() {
+// signedOut shows the sign-in form, with the reason if the user has not asked for it.
+function signedOut(reason = "") {
+  $("sign-in-error").textContent = reason;
   hangUp();
   Object.assign(state, { token: "", picture: null, silence: null });
   data = {};
@@ -119,8 +123,12 @@ $("sign-in").addEventListener("submit", async (e) => {
 });
 
 $("sign-out").addEventListener("click", async () => {
-  await ask("DELETE", "/session", undefined, 3000).catch(() => {});
-  signedOut();
+  try {
+    await ask("DELETE", "/session", undefined, 3000);
+    signedOut();
+  } catch (e) {
+    open("You are still signed in", null, box("bad", `${e.message} The session could not be ended; try again.`));
+  }
 });
 
 document.querySelector(".skip").addEventListener("click", (e) => { e.preventDefault(); $("view").focus(); }); // following the link would change the URL's hash, which selects the page
@@ -133,7 +141,7 @@ addEventListener("keydown", (e) => {
 });
 addEventListener("hashchange", () => { data = {}; $("detail").close(); show(); $("view").focus({ preventScroll: true }); scrollTo(0, 0); });
 addEventListener("redraw", show);
-addEventListener("signed-out", signedOut);
+addEventListener("signed-out", () => state.token && signedOut("Your session has ended: it has expired, systoled was restarted, or the password was changed."));
 setInterval(() => {
   const p = state.picture;
   if (state.silence || p?.problems.length || p?.work.steps) show(); // redraw, so that durations such as "for 5 s" advance

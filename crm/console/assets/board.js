@@ -1,9 +1,9 @@
 // The first page: the problems, the board of resources by nodes, and the latest events.
 import { button, count, el, sign } from "./dom.js";
-import { ask, redraw, state } from "./server.js";
+import { ask, clusterVersion, redraw, state } from "./server.js";
 import { age, now } from "./time.js";
 import { summary } from "./summary.js";
-import { brief, eventsVersion } from "./events.js";
+import { brief } from "./events.js";
 
 const manyRows = 30; // with more rows, even groups without a label (an address or systemd unit) start folded
 const fewNodes = 4; // up to this many nodes leave room for the events beside the board
@@ -11,7 +11,7 @@ const manyNodes = 6; // with more, the board scrolls sideways
 
 export const board = {
   drawsAtOnce: true,
-  version: eventsVersion,
+  version: clusterVersion,
   load: async () => (state.picture.nodes.length > fewNodes ? null : ask("GET", "/events?last=10&since=" + new Date(now() - 86400000).toISOString())),
   draw: (latest, p, filters) => [
     summary(p),
@@ -34,13 +34,14 @@ function foldsAtFirst(r, members, p) {
 }
 
 // visible returns the rows that match the search and the filter, each with its depth and whether its members are folded.
-function visible(p, { q = "", problems }) {
-  const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems;
+function visible(p, { q = "", problems, on }) {
+  const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems || on;
+  const isOnNode = (r) => !on || r.cells[p.nodes.findIndex((n) => n.name === on)]?.state;
   const members = Map.groupBy(p.rows, (r) => r.in ?? "");
   const below = (id, path) => (members.get(id) ?? []).flatMap((r) => {
     const text = [...path, r.id, r.name, r.agent, r.label, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
     const inside = below(r.id, [...path, r.id]);
-    if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || hasProblem(r)))) return [];
+    if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || hasProblem(r)) && isOnNode(r))) return [];
     const folded = !filtered && (chosen.get(r.id) ?? foldsAtFirst(r, inside, p));
     return [{ ...r, depth: path.length, folded, foldable: !filtered && inside.length > 0 }, ...(folded ? [] : inside)];
   });
@@ -53,10 +54,11 @@ function resources(p, filters) {
     el("div", { class: "tools" },
       el("input", { type: "search", name: "q", value: filters.q ?? "", placeholder: "Search", "aria-label": "Search by name, agent, node or state", autocapitalize: "none" }),
       el("label", {}, el("input", { type: "checkbox", name: "problems", checked: Boolean(filters.problems) }), " Only problems"),
+      filters.on && el("a", { href: "#" }, `Only those on ${filters.on}; show all`),
       groups.length > 0 && button(allFolded ? "Expand all" : "Collapse all", { class: "small last", "data-fold-all": String(!allFolded) })),
     el("div", { class: p.nodes.length > manyNodes ? "sheet scroll" : "sheet" }, grid(p, rows),
       rows.length === 0 && el("p", { class: "none" }, p.rows.length === 0 ? ["No resources are configured. Use ", el("code", {}, "crm configure"), " to create one."] :
-        filters.q ? "No resource matches." : "No resource has a problem."))];
+        filters.q || filters.on ? "No resource matches." : "No resource has a problem."))];
 }
 
 const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-label": "Resources by node" },

@@ -28,7 +28,7 @@ export const history = {
   load: () => ask("GET", "/history"),
   draw: (all) => [title("History", "Configuration changes, newest first. A rollback is recorded as a new change."),
     table(["Version", "Time", "Who", "What", ""], all.map((c, i) => row(c.version, when(c.time), c.user,
-      [c.what, el("div", { class: c.what ? "soft" : null }, c.origin, !c.what && c.comment && c.comment !== "patch" && `: ${c.comment}`)],
+      [c.what, el("div", { class: c.what ? "soft" : null }, c.origin, c.comment && c.comment !== "patch" && `: ${c.comment}`)],
       (i > 0 || all[1]) && button("Details", { class: "small", "data-version": c.version, "data-before": all[i + 1]?.version, "data-past": i > 0 }))), "cards")],
 };
 
@@ -36,6 +36,6 @@ addEventListener("click", (e) => {
   const { version, before, past } = e.target.dataset ?? {};
   if (!version) return;
   open("Version " + version, () => el("div", { class: "do" }, past !== undefined && actionButton({ do: "rollback", version })),
-    before && area("Changes", ask("GET", "/diff?" + new URLSearchParams({ from: before, to: version })), (d) =>
-      el("pre", { class: "diff" }, d.lines.map((x) => [el("span", { class: { "+": "new", "-": "gone" }[x[0]] }, x), "\n"]))));
+    before && area("Changes", () => ask("GET", "/diff?" + new URLSearchParams({ from: before, to: version })), (d) =>
+      el("pre", { class: "diff" }, d.lines.map((x) => [el("span", { class: { "+": "new", "-": "gone" }[x[0]] }, x), "\n"])), { once: true }));
 });

@@ -67,11 +67,12 @@ export function hangUp() {
   clearTimeout(timer);
 }
 
-// consoleOf guesses the address of another node's console: the same port, and the same domain if this node was reached by its name.
+// consoleOf guesses the address of another node's console: it has the same domain if this node was reached by its name.
 function consoleOf(node) {
   const url = new URL(location.href), [first, ...domain] = url.hostname.split(".");
   if (first === state.picture.node.toLowerCase()) url.hostname = [node.name, ...domain].join(".");
   else url.hostname = node.host.includes(":") ? `[${node.host}]` : node.host;
+  url.port = node.port;
   return url;
 }
 
@@ -83,7 +84,7 @@ export function silence() {
     return [headline, [el("h1", { role: "alert" }, headline), el("p", {}, why), el("p", {}, "An administrator can assign a role to the account with ", el("code", {}, "crm configure acl_target"), ".")]];
   }
   const headline = `No contact with ${p?.node ?? "this node"} since ${when(since)}`;
-  const others = p?.nodes.filter((n) => n.host && n.name !== p.node) ?? [];
+  const others = p?.nodes.filter((n) => n.host && n.port && n.name !== p.node) ?? [];
   return [headline, [
     el("h1", { role: "alert" }, headline),
     el("p", {}, p && `What you see below is ${age(since)} old. `, why ? `The machine is reachable, but systoled is not responding: ${why}` : "The node may be down or unreachable. This page will keep trying to reconnect."),

@@ -13,7 +13,7 @@ const get = (path, about) => ask("GET", path + "?" + new URLSearchParams(about))
 const heading = (text, ...more) => el("div", { class: "heading" }, el("h3", {}, text), more);
 const facts = (pairs) => el("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) => [el("dt", { class: "soft" }, name), el("dd", {}, value)]));
 
-const lastEvents = (about) => area("Latest events", get("/events", { ...about, last: 6 }), (got) =>
+const lastEvents = (about) => area("Latest events", () => get("/events", { ...about, last: 6 }), (got) =>
   [heading("Latest events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All events")), brief(got.events, "None recorded.")]);
 
 // openResource shows a resource, on one node if that is given. whyFirst puts the explanation of its placement first.
@@ -21,8 +21,8 @@ function openResource(resource, node, whyFirst) {
   const r = state.picture.rows.find((x) => x.id === resource);
   if (!r) return;
   const here = r.cells[state.picture.nodes.findIndex((n) => n.name === node)];
-  const details = area("Details", get("/resource", { resource }), (d) => resourceDetails(d, r));
-  const reasons = area("Why", get("/explain", node ? { resource, node } : { resource }), why);
+  const details = area("Details", () => get("/resource", { resource }), (d) => resourceDetails(d, state.picture.rows.find((x) => x.id === resource) ?? r));
+  const reasons = area("Why", () => get("/explain", node ? { resource, node } : { resource }), why);
   open(resource + (node ? " on " + node : ""), (p) => resourceNow(p, resource, node),
     whyFirst || node ? [reasons, details] : [details, reasons], lastEvents({ resource }),
     here?.state && r.kind === "primitive" && el("div", { class: "do" }, button("What if it fails here?", { "data-what-if": true, "data-resource": resource, "data-node": node })));
@@ -31,19 +31,19 @@ function openResource(resource, node, whyFirst) {
 function resourceNow(p, resource, node) {
   const r = p.rows.find((x) => x.id === resource);
   if (!r) return el("p", {}, "This resource is no longer configured.");
-  const targets = p.nodes.filter((n, i) => (node ? n.name === node : r.kind !== "clone" && !r.in) && !r.cells[i].state && n.online);
+  const whole = p.rows.find((x) => !x.in && x.parts.includes(r.parts[0])) ?? r; // a member moves only with its group
+  const targets = p.nodes.map((n, i) => ({ ...n, offer: whole.cells[i].offer })).filter((n) => n.offer && (!node || n.name === node));
+  const moveButton = (n) => actionButton({ do: n.offer, resource: whole.id, node: n.name }, { caution: n.unready && "not ready" });
+  const offers = (r.offers ?? []).filter((x) => !node || x === "cleanup" || x === "clear");
   const problems = p.problems.filter((x) => [x.subject, ...x.resources ?? []].some((id) => r.parts.includes(id)) || targets.some((n) => n.unready?.includes(x.id)));
   return [
     el("p", { class: "do" }, el("span", { class: "soft" }, r.agent || r.kind), r.state && el("small", { class: "tag is-" + r.level }, r.state),
       r.cells.map((c, i) => c.state && el("span", {}, sign(c.level), ` ${c.state} on ${p.nodes[i].name}`))),
     problems.map((x) => box(x.level, el("b", {}, x.summary), x.cause && el("p", {}, x.cause), x.remedy && el("p", {}, x.remedy))),
     el("div", { class: "do" },
-      r.failed && actionButton({ do: "cleanup", resource }, { main: true }),
-      targets.filter((n) => !n.unready).map((n) => actionButton({ do: "move", resource, node: n.name })),
-      r.moved && actionButton({ do: "clear", resource }),
-      !node && actionButton({ do: r.stopped ? "start" : "stop", resource }, { main: r.stopped }),
-      !node && actionButton({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }),
-      targets.filter((n) => n.unready).map((n) => actionButton({ do: "move", resource, node: n.name }, { caution: "not ready" })))];
+      targets.filter((n) => !n.unready).map(moveButton),
+      offers.map((x) => actionButton({ do: x, resource }, { main: ["cleanup", "start", "manage", "resume"].includes(x) })),
+      targets.filter((n) => n.unready).map(moveButton))];
 }
 
 const infinity = 1000000;
@@ -80,8 +80,8 @@ function why(answer) {
 
 function openNode(node) {
   open("Node " + node, (p) => nodeNow(p, node),
-    area("Details", get("/node", { node }), nodeDetails),
-    area("What if", ask("GET", "/failures"), (r) => [heading("If this node is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === node))]),
+    area("Details", () => get("/node", { node }), nodeDetails),
+    area("What if", () => ask("GET", "/failures"), (r) => [heading("If this node is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === node))]),
     lastEvents({ node }));
 }
 
@@ -91,7 +91,7 @@ function nodeNow(p, node) {
   const runs = p.rows.filter((r) => !r.in && r.cells[i].state).length;
   return [
     el("p", { class: "do" }, el("span", {}, sign(n.level), " ", n.state, n.as_of && ` at ${when(n.as_of)}`), p.dc === node && el("small", { class: "tag" }, "DC"),
-      runs > 0 && el("a", { href: "#?" + new URLSearchParams({ q: node }) }, "Show its resources")),
+      runs > 0 && el("a", { href: "#?" + new URLSearchParams({ on: node }) }, "Show its resources")),
     el("div", {}, p.problems.filter((x) => x.subject === node || x.seen_by === node).map((x) => folded(x, p, true))),
     el("div", { class: "do" }, actionButton({ do: n.standby ? "online" : "standby", node }, { main: n.standby }), actionButton({ do: n.maintenance ? "ready" : "maintenance", node }, { main: n.maintenance }))];
 }
@@ -117,7 +117,7 @@ function nodeDetails({ kind, member: m, attributes, fencings, fencings_unknown: 
 addEventListener("click", (e) => {
   const b = e.target.closest?.("button");
   const { resource, node, whatIf, why } = b?.dataset ?? {};
-  if (whatIf !== undefined) b.parentNode.replaceWith(area("What if", ask("GET", "/failures"), (r) =>
+  if (whatIf !== undefined) b.parentNode.replaceWith(area("What if", () => ask("GET", "/failures"), (r) =>
     [heading("If the resource fails permanently on this node"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
   else if (resource) openResource(resource, node, why !== undefined);
   else if (node) openNode(node);

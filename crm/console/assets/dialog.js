@@ -1,11 +1,11 @@
 // This module manages the page's single modal dialog, which shows details, previews and confirmations.
 import { box, button, el, update } from "./dom.js";
-import { state } from "./server.js";
+import { clusterVersion, state } from "./server.js";
 
 export const dialog = document.getElementById("detail");
 let live = null; // the function that redraws the dialog's live part when the cluster changes
 
-// open fills the dialog. drawLive, which may be null, is called again with each new overview; parts are drawn only once.
+// open fills the dialog. drawLive, which may be null, is called again with each new overview; parts may include areas.
 export function open(title, drawLive, ...parts) {
   live = drawLive;
   dialog.replaceChildren(...el("div", {},
@@ -18,19 +18,30 @@ export function open(title, drawLive, ...parts) {
 
 function follow() {
   const place = dialog.querySelector(".live");
-  if (!state.picture) dialog.close();
+  if (!state.picture && live) dialog.close();
   else if (place) update(place, el("div", {}, state.silence && box("warn", "There is no contact with this node, so this information may be out of date."), live?.(state.picture)));
 }
 
-// area returns a section that shows "Loading…" until the promise question resolves, and then what draw makes of the result.
-export function area(label, question, draw) {
+// minReloadInterval is the least time between two loads of an area, in milliseconds.
+const minReloadInterval = 2000;
+const reloads = new WeakMap(); // the function that brings an area up to date, by its element
+
+// area returns a section that shows what draw makes of the result of load. Unless once is set, it is loaded again as the cluster changes.
+export function area(label, load, draw, { once } = {}) {
   const place = el("section", { "aria-label": label, "aria-busy": "true" }, el("p", { class: "soft" }, "Loading…"));
-  question.then(draw, (e) => box("warn", e.message)).then((content) => {
-    place.replaceChildren(...el("div", {}, content).childNodes);
+  let loaded, notBefore = 0;
+  async function reload() {
+    if (loaded === clusterVersion() || Date.now() < notBefore) return;
+    [loaded, notBefore] = [clusterVersion(), Infinity];
+    update(place, el("div", {}, await Promise.resolve(load()).then(draw).catch((e) => box("warn", e.message))));
     place.removeAttribute("aria-busy");
-  });
+    notBefore = Date.now() + minReloadInterval;
+  }
+  if (!once) reloads.set(place, reload);
+  reload();
   return place;
 }
 
+setInterval(() => dialog.open && !state.silence && dialog.querySelectorAll("section").forEach((x) => reloads.get(x)?.()), 500);
 addEventListener("redraw", () => dialog.open && follow());
 dialog.addEventListener("click", (e) => { if ("close" in e.target.dataset) dialog.close(); });

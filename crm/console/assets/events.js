@@ -1,13 +1,10 @@
 // This module has the page of events with its filters, and the short list that other pages show.
 import { el, sign, title } from "./dom.js";
-import { ask, state } from "./server.js";
+import { ask, clusterVersion } from "./server.js";
 import { clock, day, local, now, when, zone } from "./time.js";
 
 const mark = (e) => (e.problem?.until ? "fine" : e.problem?.severity === "critical" ? "bad" : e.warning ? "warn" : "");
 const item = (e, time, text = e.text) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], text));
-
-// eventsVersion changes with every commit. A node's local problems cause no commit, so while there is one it changes every 2 s.
-export const eventsVersion = () => [state.index, state.picture.problems.some((x) => x.seen_by) && Math.floor(Date.now() / 2000)].join();
 
 // brief lists a few events, showing only the summary of an open problem. none is the text to show if there are no events.
 export const brief = (all, none) => all.length === 0 ? el("p", { class: "none" }, none) :
@@ -26,7 +23,7 @@ function query({ since, until, ...rest }) {
 
 export const events = {
   drawsAtOnce: true,
-  version: (filters) => JSON.stringify([eventsVersion(), filters]),
+  version: (filters) => JSON.stringify([clusterVersion(), filters]),
   load: async (filters) => ask("GET", "/events?" + query(filters)),
   draw: (got, p, filters) => [
     title("Events", "Newest first."),

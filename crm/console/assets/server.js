@@ -5,6 +5,9 @@
 // is null while the server responds, and otherwise {since, why, refused}.
 export const state = { picture: null, skew: 0, index: 0, token: "", silence: null };
 
+// clusterVersion changes with every commit. A node's local problems cause no commit, so while there is one it changes every 2 s.
+export const clusterVersion = () => [state.index, state.picture?.problems.some((x) => x.seen_by) && Math.floor(Date.now() / 2000)].join();
+
 // redraw makes every visible part of the page draw itself again.
 export const redraw = () => dispatchEvent(new Event("redraw"));
 

@@ -1,6 +1,6 @@
 // This module has the "What if" page, which shows the simulated effects of losing a node or a resource.
 import { count, el, row, sign, table, title } from "./dom.js";
-import { ask, state } from "./server.js";
+import { ask, clusterVersion, state } from "./server.js";
 
 // grouped shortens a list of resource names: if all members of a group or clone are listed, its name replaces them.
 function grouped(names = []) {
@@ -46,6 +46,7 @@ function scenario(all) {
 }
 
 export const whatIf = {
+  version: clusterVersion,
   load: () => ask("GET", "/failures"),
   draw: (r) => {
     const harmless = r.outcomes.filter((o) => harm(o) === 0);

@@ -8,8 +8,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/control/audit"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -17,39 +16,25 @@ import (
 
 // This file keeps a fault of the scheduler from doing harm: an unsafe action is left out, and a panic costs one plan.
 
-// Scheduler returns the planner of a running cluster. It runs crm/scheduler through crm/control/promotion, adds waits
-// for probes, and has crm/control/audit check the result. It belongs to one goroutine.
+// Scheduler returns the planner of a running cluster, which is crm/control/planner with a cache. It belongs to one goroutine.
 func Scheduler() Planner {
 	var known status.Memory
 	return func(c *cib.CIB, now time.Time) (Plan, error) {
 		memory := known
 		known = status.Memory{} // if the scheduler panics, the next run must not reuse its half-updated cache
-		r, waits := promotion.Schedule(memory.Unpack(c.Root(), now), scheduler.Options{Memory: &memory})
+		r := planner.Make(memory.Unpack(c.Root(), now), scheduler.Options{Memory: &memory})
 		known = memory
-		awaitProbes(r.Graph, r.Status)
-		awaitSameNodeProbes(r.Graph, r.Status)
 		p := Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry()}
-		for _, w := range waits {
+		for _, w := range r.Waits {
 			if w.Withheld {
 				p.Intents = append(p.Intents, transition.Intent{Text: w.String(), Resource: w.ID, Nodes: []string{w.Node.Name}, Blocked: true})
 			}
 		}
-		return audited(p, r.Status), nil
+		for _, o := range r.Objections {
+			p.Faults = append(p.Faults, "The scheduler planned an unsafe action, which is skipped along with all actions that depend on it: "+o.Text)
+		}
+		return p, nil
 	}
-}
-
-// audited removes the unsafe actions from a plan, and lists them as faults.
-func audited(p Plan, s *status.Status) Plan {
-	objections := audit.Check(s, p.Graph)
-	if len(objections) == 0 {
-		return p
-	}
-	p.Graph = audit.Without(p.Graph, objections)
-	for _, o := range objections {
-		p.Faults = append(p.Faults, "The scheduler planned an unsafe action, which is skipped along with all actions that depend on it: "+o.Text)
-		p.Intents = slices.DeleteFunc(p.Intents, func(i transition.Intent) bool { return i.Resource == o.Resource })
-	}
-	return p
 }
 
 // callPlanner calls the planner. After a panic, it returns an empty plan. The same input would crash any DC, whereas a

@@ -65,7 +65,7 @@ var observingActions = []resources.Action{resources.ActionMonitor, resources.Act
 // start begins one action. If its order must first be recorded as pending, it returns the order and true.
 func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) {
 	// Report the decision only when it takes effect: a probe may still find a resource running, and abort the plan.
-	if a.Kind != transition.KindPseudo && !isProbe(a) {
+	if a.Kind != transition.KindPseudo && !a.IsProbe() {
 		c.reportDecision(r.unreported, r.causeNodes)
 		r.unreported = nil
 	}
@@ -147,7 +147,7 @@ func (r *run) actsOn(resource, node string) bool {
 // orderShutdown orders a node to leave. It returns false while that must wait for the node's probes: a resource that
 // they find after the node has left could neither be stopped nor started elsewhere.
 func (c *Controller) orderShutdown(r *run, a *transition.Action) (done bool) {
-	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && isProbe(p.Action) }
+	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && p.Action.IsProbe() }
 	switch {
 	case !r.Awaits(a.ID) || !c.requireOnline(r, a.Node, a):
 	case slices.ContainsFunc(r.InFlight(), probes):

@@ -68,7 +68,7 @@ func (s Snapshot) waitsInGraph() (waits []interlock.Wait) {
 		if actions[p.Action.ID] != p.Action { // it is from another graph
 			continue
 		}
-		for id := range reachable([]transition.ActionID{p.Action.ID}, once) {
+		for id := range transition.Reachable([]transition.ActionID{p.Action.ID}, once) {
 			waits = append(waits, interlock.Wait{Action: actions[id], For: p.Action})
 		}
 	}

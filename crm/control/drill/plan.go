@@ -15,8 +15,8 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/division"
+	"systole/crm/control/planner"
 	"systole/crm/scheduler/placement"
-	"systole/crm/simulate"
 	"systole/crm/status"
 )
 
@@ -48,7 +48,7 @@ type Options struct {
 // Make plans a drill. If none is possible, the error says why.
 func Make(root *cib.Element, now time.Time, o Options) (Plan, error) {
 	s := status.Unpack(root, now)
-	p := planner{s: s, eligible: placement.Eligible(s), all: Running(s), options: o}
+	p := roundPlanner{s: s, eligible: placement.Eligible(s), all: Running(s), options: o}
 	p.primaries = catalog.PrimaryChecks(s)
 	p.index = catalog.NewIndex(s)
 	p.anchors = division.Read(s.Evaluator().View).Anchored.Reversed()
@@ -87,7 +87,7 @@ func Choose(index catalog.Index, word string) (catalog.Service, error) {
 	return v, fmt.Errorf("there is no service %q; choose one of: %s", word, strings.Join(index.Names(), ", "))
 }
 
-type planner struct {
+type roundPlanner struct {
 	Plan
 	s        *status.Status
 	eligible placement.Eligibility
@@ -99,12 +99,12 @@ type planner struct {
 	primaries []catalog.Check // checks that follow a primary outside the cluster's control
 }
 
-func (p *planner) note(format string, args ...any) {
+func (p *roundPlanner) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
 // planRounds adds the rounds of one node to the plan: one for each application, and then the optional fencing round.
-func (p *planner) planRounds(n *status.Node) error {
+func (p *roundPlanner) planRounds(n *status.Node) error {
 	movable := p.movable(n)
 	var rounds []Round
 	for unplanned := movable; len(unplanned) > 0; {
@@ -131,7 +131,7 @@ func (p *planner) planRounds(n *status.Node) error {
 }
 
 // movable returns the services that are to leave a node, and adds a note for each that cannot.
-func (p *planner) movable(n *status.Node) (all Services) {
+func (p *roundPlanner) movable(n *status.Node) (all Services) {
 	for _, v := range p.all {
 		chosen := p.Service == "" || p.Service == p.index.NameOf(v.ID)
 		if v.Node != n.Name || !chosen {
@@ -148,7 +148,7 @@ func (p *planner) movable(n *status.Node) (all Services) {
 
 // movingTogether returns the services that leave a node in the same round as first: those of its application, and those of any
 // application that it is colocated with.
-func (p *planner) movingTogether(first Service) Services {
+func (p *roundPlanner) movingTogether(first Service) Services {
 	own := division.IDs{}
 	application, _ := p.index.Of(first.ID)
 	for _, r := range application.Primitives() {
@@ -165,7 +165,7 @@ func (p *planner) movingTogether(first Service) Services {
 }
 
 // simulateRound bans some services from their node in a simulation, and returns a round with everything that moves.
-func (p *planner) simulateRound(n *status.Node, leaving Services) (Round, error) {
+func (p *roundPlanner) simulateRound(n *status.Node, leaving Services) (Round, error) {
 	var bans []*cib.Element
 	for _, v := range leaving {
 		bans = append(bans, ban(v))
@@ -195,7 +195,7 @@ func (p *planner) simulateRound(n *status.Node, leaving Services) (Round, error)
 
 // withFencing returns the rounds of a node with a last round that fences it, or adds a note on why that is impossible. A single
 // round becomes the fencing round itself. After several rounds, an extra one moves all services at once.
-func (p *planner) withFencing(n *status.Node, rounds []Round, movable Services) (_ []Round, err error) {
+func (p *roundPlanner) withFencing(n *status.Node, rounds []Round, movable Services) (_ []Round, err error) {
 	var before []Round
 	last := rounds[0]
 	if len(rounds) > 1 {
@@ -219,7 +219,7 @@ func (p *planner) withFencing(n *status.Node, rounds []Round, movable Services) 
 }
 
 // empties reports whether a round leaves nothing on a node except for clones that the cluster can stop.
-func (p *planner) empties(n *status.Node, r Round) bool {
+func (p *roundPlanner) empties(n *status.Node, r Round) bool {
 	unmanaged := slices.ContainsFunc(n.Active, func(id status.ResID) bool { return !p.s.Resources[id].Managed })
 	stays := slices.ContainsFunc(p.all, func(v Service) bool { return v.Node == n.Name && !r.Home.has(v) })
 	arrives := slices.ContainsFunc(r.Away, func(v Service) bool { return v.Node == n.Name })
@@ -227,7 +227,7 @@ func (p *planner) empties(n *status.Node, r Round) bool {
 }
 
 // checkReturn simulates a whole round, so that no service is moved that could not return.
-func (p *planner) checkReturn(r Round) error {
+func (p *roundPlanner) checkReturn(r Round) error {
 	now := p.s.Now
 	away := simulateToIdle(Moved(p.s, r.Away), now)
 	if r.Fence {
@@ -241,7 +241,7 @@ func (p *planner) checkReturn(r Round) error {
 }
 
 // whyImmovable says why the configuration keeps a service on its node; "" if it does not.
-func (p *planner) whyImmovable(v Service, home *status.Node) string {
+func (p *roundPlanner) whyImmovable(v Service, home *status.Node) string {
 	part := v.part(p.s)
 	if !isManaged(part) {
 		return "it is not managed"
@@ -261,7 +261,7 @@ const maxTransitions = 10
 
 // simulateToIdle returns the status after the scheduler has done all that a CIB calls for, in a simulation.
 func simulateToIdle(root *cib.Element, now time.Time) *status.Status {
-	rounds := simulate.Settle(root, now, maxTransitions)
+	rounds := planner.Settle(root, now, maxTransitions)
 	return status.Unpack(rounds[len(rounds)-1].CIB, now)
 }
 

@@ -8,9 +8,9 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
+	"systole/crm/control/planner"
 	"systole/crm/effective"
 	"systole/crm/model"
-	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/resources"
 )
@@ -71,7 +71,7 @@ func Configured(v *effective.View, devices Devices) Forecast {
 	}
 	// Without agents, nothing sets the attributes that rules ask for, such as pingd.
 	root := withoutConstraints(doc.Root(), func(e *cib.Element) bool { return e.Child("rule") != nil || model.ByHand(e) })
-	rounds := simulate.Settle(root, v.Now, maxRounds)
+	rounds := planner.Settle(root, v.Now, maxRounds)
 	return Make(Facts{Status: status.Unpack(rounds[len(rounds)-1].CIB, v.Now), Devices: devices, configOnly: true})
 }
 

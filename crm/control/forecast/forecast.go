@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"systole/crm/problem"
 )
 
 // Forecast is what would happen to each running service if its node failed now.
@@ -20,6 +22,8 @@ type Forecast struct {
 	Vital []string `json:"vital,omitempty"`
 	// Until is when the forecast may change although the CIB does not; zero for never.
 	Until time.Time `json:"-"`
+	// Problems are those that [Forecast.Given] has taken into account.
+	Problems []problem.Problem `json:"-"`
 }
 
 // Service is the forecast for a primitive, a group or a clone that only one node provides.

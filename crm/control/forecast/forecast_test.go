@@ -11,6 +11,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
+	"systole/crm/control/planner"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -37,12 +38,12 @@ func running(t testing.TB, nodes, text string, events ...simulate.Change) *statu
 	if err := d.Load(base+text, clitext.LoadUpdate); err != nil {
 		t.Fatal(err)
 	}
-	rounds := simulate.Settle(cib.Empty().Root().With("have-quorum", "1").WithChildren(d.Configuration(), cib.New("status").WithChildren(states...)), now, 5)
+	rounds := planner.Settle(cib.Empty().Root().With("have-quorum", "1").WithChildren(d.Configuration(), cib.New("status").WithChildren(states...)), now, 5)
 	root, _, err := simulate.Inject(rounds[len(rounds)-1].CIB, events, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rounds = simulate.Settle(root, now, 5)
+	rounds = planner.Settle(root, now, 5)
 	return status.Unpack(rounds[len(rounds)-1].CIB, now)
 }
 

@@ -8,7 +8,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
-	"systole/crm/simulate"
+	"systole/crm/control/planner"
 	"systole/crm/status"
 	"systole/crm/view/health"
 )
@@ -37,7 +37,7 @@ func checking(t *testing.T, text string, rounds ...string) *status.Status {
 			e.Attrs = &command.Attrs{Node: nodes[i], Changes: []command.AttrChange{change}}
 			doc, _ = command.Apply(doc, e)
 		}
-		settled := simulate.Settle(doc.Root(), now, 5)
+		settled := planner.Settle(doc.Root(), now, 5)
 		root = settled[len(settled)-1].CIB
 	}
 	return status.Unpack(root, now)

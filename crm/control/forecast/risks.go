@@ -21,7 +21,7 @@ const PacketSizeSubject = "packet size"
 
 // Given returns the forecast with the risks that follow from the open problems.
 func (f Forecast) Given(open []problem.Problem) Forecast {
-	f.Services = slices.Clone(f.Services)
+	f.Services, f.Problems = slices.Clone(f.Services), open
 	for i := range f.Services {
 		s := &f.Services[i]
 		if !s.expectsFailover() {

@@ -9,7 +9,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/lease"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
@@ -189,9 +189,9 @@ func (c *Cluster) simulateStage(doc *cib.CIB, st stage) *cib.CIB {
 		if input == nil {
 			return recorded
 		}
-		plan, _ := promotion.Schedule(status.Unpack(input.Root(), c.s.Now), scheduler.Options{})
+		plan := planner.Make(status.Unpack(input.Root(), c.s.Now), scheduler.Options{})
 		c.noteExpiry(plan.RecheckBy)
-		round := simulate.Round{Execution: simulate.Execute(recorded.Root(), plan.Graph, simulate.ExecuteOptions{At: c.s.Now})}
+		round := planner.Round{Execution: simulate.Execute(recorded.Root(), plan.Graph, simulate.ExecuteOptions{At: c.s.Now})}
 		if round.Idle() {
 			return recorded
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"systole/crm/cib"
-	"systole/crm/simulate"
+	"systole/crm/control/planner"
 )
 
 const further = "node c attributes needs-fencing=false\nproperty voting-nodes=data\n"
@@ -46,7 +46,7 @@ func farmOnPaper(t *testing.T, text string) *cib.CIB {
 location only-data /^(app|vip)$/ -inf: c
 location lb-home lb 100: c
 `+text)
-	rounds := simulate.Settle(c.Root(), paperTime, 10)
+	rounds := planner.Settle(c.Root(), paperTime, 10)
 	return reconfigured(t, rounds[len(rounds)-1].CIB, "location lb-home lb 100: a")
 }
 

@@ -10,6 +10,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/command"
+	"systole/crm/control/planner"
 	"systole/crm/simulate"
 	"systole/crm/status"
 )
@@ -34,7 +35,7 @@ location home /.*/ 10: `+home+"\n"+text)
 		scores := &command.Attrs{Node: node, Changes: []command.AttrChange{{Name: "master-app", Value: points}}}
 		c, _ = command.Apply(c, command.Entry{Kind: command.KindAttrs, Attrs: scores})
 	}
-	rounds := simulate.Settle(c.Root(), paperTime, 10)
+	rounds := planner.Settle(c.Root(), paperTime, 10)
 	return reconfigured(t, rounds[len(rounds)-1].CIB, "")
 }
 
@@ -69,7 +70,7 @@ func played(t *testing.T, s Scope, c *cib.CIB) string {
 	c, _ = command.Apply(c, s.Take(c, paperTime))
 	done := ids{}
 	for range 3 {
-		plan := simulate.Run(s.Input(c, paperTime).Root(), paperTime, simulate.ExecuteOptions{At: paperTime}).Plan
+		plan := planner.Run(s.Input(c, paperTime).Root(), paperTime).Plan
 		run := simulate.Execute(c.Root(), plan.Graph, simulate.ExecuteOptions{At: paperTime})
 		for _, step := range run.Steps {
 			a := step.Action

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/control/controller"
+	"systole/crm/control/planner"
 	"systole/crm/scheduler"
-	"systole/crm/simulate"
 	"systole/crm/transition"
 	_ "systole/integration/structure/seeded"
 )
@@ -45,7 +46,7 @@ order db-web Mandatory: db web
 		states = append(states, cib.New("node_state", "id", id, "uname", n, "in_ccm", "true", "crmd", "online", "join", "member", "expected", "member", "crm-debug-origin", "x").
 			WithChildren(cib.New("lrm", "id", id).WithChildren(cib.New("lrm_resources"))))
 	}
-	rounds := simulate.Settle(root.WithChildren(d.Configuration(), cib.New("status").WithChildren(states...)), start, 10)
+	rounds := planner.Settle(root.WithChildren(d.Configuration(), cib.New("status").WithChildren(states...)), start, 10)
 	root = rounds[len(rounds)-1].CIB
 	if len(rounds[len(rounds)-1].Steps) > 0 {
 		t.Fatalf("the cluster does not come to rest")

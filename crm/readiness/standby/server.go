@@ -17,6 +17,7 @@ import (
 	"systole/crm/readiness/datasearch"
 	"systole/crm/readiness/usage"
 	"systole/crm/service/rpc"
+	"systole/crm/view/verdict"
 	"systole/resources"
 )
 
@@ -182,6 +183,18 @@ func Cluster(ctx context.Context, c *api.Client) (all []Report, err error) {
 	defer cancel()
 	err = c.Do(ctx, http.MethodPost, withDeadline(ctx, AdminPath), struct{}{}, &all)
 	return all, err
+}
+
+// Rejudge returns the verdict after the checks that a user has asked for. It is OK only if all of them have finished.
+func Rejudge(v verdict.Verdict, reports []Report) verdict.Verdict {
+	f, gaps := v.Forecast().Given(Update(v.Problems, reports)), Gaps(reports)
+	for _, gap := range gaps {
+		f = f.Without(gap.Resource, gap.Node)
+	}
+	if v = verdict.Of(f); v.State == verdict.OK && len(gaps) > 0 {
+		v.State, v.Summary = verdict.Unknown, "The standby checks did not finish"
+	}
+	return v
 }
 
 // Update merges fresh reports into a list of problems, which would otherwise get them a second or two later.

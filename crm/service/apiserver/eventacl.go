@@ -59,7 +59,7 @@ func visibleEvents(s *acl.Sight, c *cib.CIB, q api.EventQuery, events []api.Hist
 		return nil, denied(err)
 	}
 	configured, reported := subjects(shown.Child("configuration")), subjects(shown.Child("status"))
-	readsConfig, unreadable := s.Reads("configuration"), sync.OnceValue(func() map[string]bool { return hiddenResources(s) })
+	readsConfig, unreadable := s.ReadsAllButSecrets("configuration"), sync.OnceValue(func() map[string]bool { return hiddenResources(s) })
 	out := make([]api.HistoryEvent, 0, len(events))
 	for _, e := range events {
 		hidden := func(kind string) func(string) bool {

@@ -5,12 +5,17 @@ import (
 	"slices"
 
 	"systole/crm/acl"
-	"systole/crm/api"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
+	"systole/crm/view/verdict"
 )
 
-// This file serves the failover forecast.
+// This file serves the verdict and the failover forecast.
+
+// Health returns the verdict on the cluster.
+func Health(ctx context.Context, b Backend) (verdict.Verdict, error) {
+	f, err := failover(ctx, b, false)
+	return verdict.Of(f), err
+}
 
 // Forecaster is a [Backend] that makes forecasts. If plain is true, the forecast ignores open problems and has no Conditions.
 type Forecaster interface {
@@ -20,7 +25,8 @@ type Forecaster interface {
 func failover(ctx context.Context, b Backend, plain bool) (forecast.Forecast, error) {
 	f, ok := b.(Forecaster)
 	if !ok {
-		return forecast.Forecast{}, &api.Error{Code: api.CodeSoftware, Message: "this daemon makes no failover forecast"}
+		open, err := b.Problems(ctx)
+		return forecast.Forecast{}.Given(open), err
 	}
 	return f.Failover(ctx, plain)
 }
@@ -31,7 +37,7 @@ func (l aclBackend) Failover(ctx context.Context, plain bool) (forecast.Forecast
 	return withACL(ctx, l, nil, fetch, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
 		hidden := hiddenResources(s)
 		isHidden := func(name string) bool { return hidden[name] || s.Blot(name) != name }
-		var visible forecast.Forecast
+		visible := forecast.Forecast{Problems: visibleProblems(s, hidden, f.Problems)}
 		for _, service := range f.Services {
 			service.Fencing = slices.DeleteFunc(slices.Clone(service.Fencing), func(w forecast.Way) bool {
 				return slices.ContainsFunc(w.Devices, func(d forecast.Device) bool { return isHidden(d.ID) || slices.ContainsFunc(d.Nodes, isHidden) })
@@ -57,7 +63,7 @@ func redactConditions(s *acl.Sight, hidden map[string]bool, c forecast.Condition
 		texts = append(texts, &c.Notes[i])
 	}
 	for _, text := range texts {
-		*text = redactProblem(s, hidden, problem.Problem{Cause: *text}).Cause
+		*text = redactText(s, hidden, *text)
 	}
 	return c
 }

@@ -15,7 +15,6 @@ import (
 
 	"systole/crm/acl"
 	"systole/crm/api"
-	"systole/crm/problem"
 	"systole/crm/service/rpc"
 )
 
@@ -32,8 +31,8 @@ type Handler struct {
 
 // Routes returns the http.Handler. The server must use [ConnContext].
 func (h Handler) Routes() http.Handler {
-	h.Backend = aclBackend{h.Backend, h.Access}
-	b := h.Backend
+	b := aclBackend{h.Backend, h.Access}
+	h.Backend = b
 	mux := http.NewServeMux()
 	answer := func(pattern string, f func(r *http.Request) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -81,6 +80,8 @@ func (h Handler) Routes() http.Handler {
 		return b.FenceDevices(r.Context(), r.FormValue("target"))
 	})
 	answer("GET "+api.PathDirectors, func(r *http.Request) (any, error) { return b.Directors(r.Context()) })
+	answer("GET "+api.PathHealth, func(r *http.Request) (any, error) { return Health(r.Context(), b) })
+	answer("POST "+api.PathInquiry, body(b.inquirer()))
 	answer("GET "+api.PathFailover, func(r *http.Request) (any, error) {
 		return failover(r.Context(), b, r.URL.Query().Get("plain") == "true")
 	})
@@ -165,7 +166,7 @@ func Redact(ctx context.Context, text string) string {
 	if s == nil {
 		return text
 	}
-	return redactProblem(s, hiddenResources(s), problem.Problem{Cause: text}).Cause
+	return redactText(s, hiddenResources(s), text)
 }
 
 // reply sends an answer: bytes as they are, an error as [Error], anything else as JSON.

@@ -100,7 +100,7 @@ func readsAll(s *acl.Sight) bool  { return s.Reads() }
 func (l aclBackend) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	r, _, s, err := l.read(ctx, local)
 	if s != nil {
-		r.XML = s.Shown().String()
+		r.XML, r.Restricted = s.Shown().String(), !writesAll(s)
 	}
 	return r, err
 }

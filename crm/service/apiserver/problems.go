@@ -18,17 +18,20 @@ import (
 
 // This file serves the list of problems.
 
-// Problems implements Backend. A user sees all problems except for those of a resource that the access lists hide.
+// Problems implements Backend.
 func (l aclBackend) Problems(ctx context.Context) ([]problem.Problem, error) {
-	return withACL(ctx, l, nil, func() ([]problem.Problem, error) { return l.Backend.Problems(ctx) }, func(s *acl.Sight, all []problem.Problem) ([]problem.Problem, error) {
-		visible, hidden := []problem.Problem{}, hiddenResources(s)
-		for _, p := range all {
-			if !hidden[p.Subject] {
-				visible = append(visible, redactProblem(s, hidden, p))
-			}
+	v, err := Health(ctx, l)
+	return v.Problems, err
+}
+
+// visibleProblems returns all problems except for those of a resource that the access lists hide.
+func visibleProblems(s *acl.Sight, hidden map[string]bool, all []problem.Problem) (visible []problem.Problem) {
+	for _, p := range all {
+		if !hidden[p.Subject] {
+			visible = append(visible, redactProblem(s, hidden, p))
 		}
-		return visible, nil
-	})
+	}
+	return visible
 }
 
 // hiddenResources returns the ids of the resources that a user may not read, and the names of their services and units.
@@ -73,21 +76,22 @@ var identifier = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`[\pL\pN_]+([.-]+[\pL\pN_]+)*`)
 })
 
-// redactProblem returns a problem without the resources and values that the user may not read.
+// redactText returns a text without the resources and values that the user may not read.
+func redactText(s *acl.Sight, hidden map[string]bool, text string) string {
+	return identifier().ReplaceAllStringFunc(s.Blot(text), func(word string) string {
+		if hidden[word] {
+			return redact.Blotted
+		}
+		return word
+	})
+}
+
 func redactProblem(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Problem {
-	redactText := func(text string) string {
-		return identifier().ReplaceAllStringFunc(s.Blot(text), func(word string) string {
-			if hidden[word] {
-				return redact.Blotted
-			}
-			return word
-		})
-	}
 	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.ActOn, &p.Summary, &p.Cause, &p.Remedy, &p.Command, &p.Fix.Target} {
-		*text = redactText(*text)
+		*text = redactText(s, hidden, *text)
 	}
 	for _, names := range []*[]string{&p.Services, &p.Nodes, &p.Resources} {
-		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return redactText(name) != name })
+		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return redactText(s, hidden, name) != name })
 	}
 	return p
 }

@@ -14,9 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"systole/crm/cib"
-	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/verdict"
 )
 
 // Source is what a node knows at one moment. Zero values are shown as zero.
@@ -30,10 +29,8 @@ type Source struct {
 	Quorum  bool
 	Servers []Server
 	// Pair is this node's state in a two-node cluster, such as "together" or "alone"; "" in any other cluster.
-	Pair string
-	// Problems are the open problems, and Conditions say whether each service is serving and ready for a failover.
-	Problems   []problem.Problem
-	Conditions []forecast.Conditions
+	Pair   string
+	Health verdict.Verdict
 
 	// Lease is how long this node may still run resources.
 	Lease time.Duration
@@ -104,8 +101,9 @@ func gather(s Source) []prometheus.Metric {
 	out := &series{seen: map[string]bool{}}
 	began := time.Now()
 	systoleMetrics(out, s)
-	problems(out, s.Problems)
-	conditions(out, s.Conditions)
+	healthState(out, s.Health.State)
+	problems(out, s.Health.Problems)
+	conditions(out, s.Health.Conditions)
 	corosync(out, s)
 	directors(out, s.Directors)
 	if s.CIB != nil {

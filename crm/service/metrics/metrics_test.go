@@ -14,6 +14,7 @@ import (
 	"systole/crm/admin/goldentest"
 	"systole/crm/cib"
 	"systole/crm/control/forecast"
+	"systole/crm/view/verdict"
 )
 
 func source(t testing.TB, file string) Source {
@@ -35,8 +36,8 @@ func source(t testing.TB, file string) Source {
 			{Node: "n3", Addr: "10.0.0.3:7737", Voter: true},
 			{Node: "n4", Addr: "10.0.0.4:7737", Online: true},
 		},
-		Conditions: []forecast.Conditions{{Service: "www",
-			Serving: forecast.Condition{Status: forecast.ConditionTrue}, Ready: forecast.Condition{Status: forecast.ConditionUnknown}}},
+		Health: verdict.Of(forecast.Forecast{Conditions: []forecast.Conditions{{Service: "www",
+			Serving: forecast.Condition{Status: forecast.ConditionTrue}, Ready: forecast.Condition{Status: forecast.ConditionUnknown}}}}),
 		Lease: 320 * time.Millisecond, Term: 7, Commit: 1001, Applied: 1000, FsyncP99: 2 * time.Millisecond,
 		Datagrams: Datagrams{Sent: 10, Received: 9, Dropped: 1, Refused: 2}, FailedHandshakes: 3,
 		CertificateEnds: map[string]time.Time{"n1": time.Unix(1800000000, 0), "n2": time.Unix(1800000001, 0)},

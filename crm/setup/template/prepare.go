@@ -56,7 +56,7 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	p.SaveAnswers(m)
 	if p.needsAttribute(m) {
 		what := "let the cluster use " + m.Node + " for the " + p.Noun()
-		p.Add(m.Node, Step{What: what, Script: SetAttribute(m.Node, p.Attribute, "prepared")})
+		p.Add(m.Node, Step{What: what, Action: SetAttribute(m.Node, p.Attribute, "prepared")})
 	}
 }
 

@@ -13,7 +13,7 @@ type Step struct {
 	File File   // with an absolute path
 	// Record is the base for the next update, if File is the saved answers. It is written first.
 	Record File
-	// Script is a short list of commands. Whatever copies, moves or deletes data is an Action.
+	// Script is a short list of commands. Whatever changes the cluster, or copies, moves or deletes data, is an Action.
 	Script string
 	Action datastep.Action
 	// Archive names a WordPress archive that must be unpacked before Action runs.
@@ -32,6 +32,6 @@ type Work struct {
 	After []Step
 }
 
-func SetAttribute[Name ~string](node string, name Name, value string) string {
-	return "crm node attribute " + node + " set " + string(name) + " " + value
+func SetAttribute[Name ~string](node string, name Name, value string) datastep.Action {
+	return datastep.SetAttribute{Node: node, Name: string(name), Value: value}
 }

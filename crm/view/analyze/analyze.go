@@ -17,6 +17,7 @@ import (
 	"systole/crm/control/controller"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
+	"systole/crm/control/planner"
 	"systole/crm/lease"
 	"systole/crm/model"
 	"systole/crm/options"
@@ -96,11 +97,11 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		return nil, fmt.Errorf("invalid depth %d: expected 1 or 2 (the number of nodes that fail at the same time)", o.Depth)
 	}
 	waits := readWaits(root, now)
-	rounds := simulate.Settle(root, now, settleRounds)
+	rounds := planner.Settle(root, now, settleRounds)
 	last := rounds[len(rounds)-1]
 	root, plan := last.CIB, last.Plan
 	if !last.Idle() { // the cluster did not settle, so plan once more from its last state
-		plan = scheduler.Schedule(root, now, scheduler.Options{PlanOnly: true})
+		plan = planner.Make(status.Unpack(root, now), scheduler.Options{PlanOnly: true}).Result
 	}
 	s := &Study{root: root, now: now, options: o, current: layoutOf(plan), indexOf: map[string]int{}, waits: waits}
 	for i, name := range s.current.names {
@@ -315,7 +316,7 @@ func (s *Study) planWhole(sc Scenario) ([]assignment, error) {
 	if err != nil {
 		return nil, err
 	}
-	after := layoutOf(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
+	after := layoutOf(planner.Make(status.Unpack(root, s.now), scheduler.Options{PlanOnly: true}).Result)
 	out := make([]assignment, len(s.current.names))
 	for i, name := range s.current.names {
 		out[i] = assignment{i, after.at[name]}

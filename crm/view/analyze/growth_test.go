@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/simulate"
+	"systole/crm/control/planner"
 )
 
 // grown is a cluster at rest with many groups of five, every tenth of which goes with the one before it.
@@ -22,7 +22,7 @@ func grown(t testing.TB, groups int) *cib.Element {
 			fmt.Fprintf(&b, "colocation c%d inf: g%04d g%04d\n", g, g, g-1)
 		}
 	}
-	rounds := simulate.Settle(cluster(t, []string{"a", "b", "c"}, b.String()), now, settleRounds)
+	rounds := planner.Settle(cluster(t, []string{"a", "b", "c"}, b.String()), now, settleRounds)
 	return rounds[len(rounds)-1].CIB
 }
 
@@ -33,7 +33,7 @@ func oneGroup(t testing.TB, members int) *cib.Element {
 		text += fmt.Sprintf("primitive r%04d ocf:systole:Dummy op monitor interval=10s\n", m)
 		group += fmt.Sprintf(" r%04d", m)
 	}
-	rounds := simulate.Settle(cluster(t, []string{"a", "b", "c"}, text+group), now, settleRounds)
+	rounds := planner.Settle(cluster(t, []string{"a", "b", "c"}, text+group), now, settleRounds)
 	return rounds[len(rounds)-1].CIB
 }
 
@@ -98,7 +98,7 @@ func TestWhatDoesNotTie(t *testing.T) {
 			text = fmt.Sprintf("primitive r%d ocf:systole:Dummy utilization cpu=1 op monitor interval=10s\n%s", r, text)
 		}
 		root := cluster(t, []string{"a", "b", "c"}, text)
-		if rounds := simulate.Settle(root, now, settleRounds); len(rounds) == settleRounds {
+		if rounds := planner.Settle(root, now, settleRounds); len(rounds) == settleRounds {
 			t.Errorf("never at rest with\n%s", text)
 		}
 		s, _ := study(t, root, Options{Depth: 1})

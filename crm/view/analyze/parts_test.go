@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/control/planner"
+
 	"github.com/google/go-cmp/cmp"
-	"systole/crm/simulate"
 )
 
 // Parts say what the whole cluster says, in cases that random clusters seldom have.
@@ -34,7 +35,7 @@ func TestRareTies(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			nodes, text := []string{"a", "b", "c", "d"}, spell.Replace(text)
 			// A first start without utilization writes all histories in the same order, as a real cluster has them.
-			started := simulate.Settle(cluster(t, nodes, strings.ReplaceAll(text, "=utilization", "=default")), now, 1)[0].CIB
+			started := planner.Settle(cluster(t, nodes, strings.ReplaceAll(text, "=utilization", "=default")), now, 1)[0].CIB
 			root := started.WithChildren(cluster(t, nodes, text).Child("configuration"), started.Child("status"))
 			s, got := study(t, root, Options{Depth: 2, KeepQuorum: true})
 			s.parts = nil

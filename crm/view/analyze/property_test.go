@@ -9,7 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
-	"systole/crm/simulate"
+
+	"systole/crm/control/planner"
 	_ "systole/integration/structure/seeded"
 )
 
@@ -161,7 +162,7 @@ func TestPropParts(t *testing.T) {
 		rt.Logf("nodes %v\n%s", nodes, text)
 		root := cluster(t, nodes, strings.ReplaceAll(text, "until-it-runs", "true"))
 		if released := strings.NewReplacer("until-it-runs", "false", removed, "").Replace(text); released != text {
-			rounds := simulate.Settle(root, now, settleRounds)
+			rounds := planner.Settle(root, now, settleRounds)
 			root = rounds[len(rounds)-1].CIB.WithChildren(cluster(t, nodes, released).Child("configuration"), rounds[len(rounds)-1].CIB.Child("status"))
 		}
 		o := Options{Depth: rapid.IntRange(1, 2).Draw(rt, "depth"), KeepQuorum: rapid.Bool().Draw(rt, "keep quorum")}

@@ -43,7 +43,7 @@ type Report struct {
 	LeftOut []string `json:"left_out,omitempty"`
 
 	// Devices are the fence devices among the resources.
-	Devices []string `json:"-"`
+	Devices []string `json:"fence_devices,omitempty"`
 }
 
 // Report combines the outcomes of all [Study.Scenarios] into a report. It ignores stops and demotions of the resources in except.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/control/catalog"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/scheduler/placement"
@@ -30,7 +30,7 @@ type reporter struct {
 	// subject has the primitives that the user has asked about.
 	subject []status.ResID
 	// promotionWaits lists the clone instances that a promotion has to wait for.
-	promotionWaits []promotion.Wait
+	promotionWaits []planner.Wait
 	// index is nil until [reporter.services] is called.
 	index *catalog.Index
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/scheduler"
@@ -124,7 +124,8 @@ func (s Suggestion) Apply(root *cib.Element) *cib.Element { return s.edit.apply(
 
 // Ask answers a question. Its errors carry [exit.NoSuch] for an unknown resource or node.
 func Ask(q Question) (Answer, error) {
-	result, waits := promotion.Schedule(status.Unpack(q.Root, q.Now), scheduler.Options{})
+	plan := planner.Make(status.Unpack(q.Root, q.Now), scheduler.Options{})
+	result := plan.Result
 	subject := find(result.Status, q.Resource)
 	if len(subject) == 0 {
 		if e := cib.FindID(q.Root.Path("configuration", "resources"), q.Resource); e != nil && cib.IsResource(e.Name()) {
@@ -137,7 +138,7 @@ func Ask(q Question) (Answer, error) {
 	}
 	a := Answer{Resource: q.Resource}
 	rep := newReporter(result, subject)
-	rep.promotionWaits = waits
+	rep.promotionWaits = plan.Waits
 	for _, id := range subject {
 		for _, leaf := range leaves(rep.explained(id)) {
 			a.Accounts = append(a.Accounts, rep.account(leaf, q.Node))

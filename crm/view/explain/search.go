@@ -5,10 +5,9 @@ import (
 	"slices"
 
 	"systole/crm/cib"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/model"
 	"systole/crm/scheduler"
-	"systole/crm/simulate"
 	"systole/crm/status"
 )
 
@@ -154,11 +153,11 @@ func (g goal) reachedBy(root *cib.Element, q Question) (node string, ok bool) {
 	if root == q.Root {
 		return "", false
 	}
-	plan, _ := promotion.Schedule(status.Unpack(root, q.Now), scheduler.Options{})
-	if g.placed(plan) == "" {
+	plan := planner.Make(status.Unpack(root, q.Now), scheduler.Options{})
+	if g.placed(plan.Result) == "" {
 		return "", false
 	}
-	rounds := simulate.Settle(root, q.Now, settleRounds)
+	rounds := planner.Settle(root, q.Now, settleRounds)
 	node = g.active(status.Unpack(rounds[len(rounds)-1].CIB, q.Now))
 	return node, node != ""
 }

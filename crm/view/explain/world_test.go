@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/control/planner"
 	"systole/crm/simulate"
 	"systole/crm/transition"
 )
@@ -44,7 +45,7 @@ func cluster(t *testing.T, nodes []string, text string) *cib.Element {
 // settled carries plans out until the cluster is at rest.
 func settled(t *testing.T, root *cib.Element) *cib.Element {
 	t.Helper()
-	rounds := simulate.Settle(root, now, 10)
+	rounds := planner.Settle(root, now, 10)
 	last := rounds[len(rounds)-1]
 	if slices.ContainsFunc(last.Steps, func(s simulate.Step) bool { return s.Action.Kind != transition.KindPseudo }) { // milestones of capacity are always there
 		t.Fatal("the cluster does not come to rest")

@@ -8,6 +8,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
+	"systole/crm/control/planner"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -185,7 +186,7 @@ func (c *finder) takingOver() bool {
 		return false
 	}
 	doc, _ = command.Apply(doc, c.Scope.Take(doc, c.Now)) // it is refused if nothing is left to take
-	round := simulate.Run(c.Scope.Input(doc, c.Now).Root(), c.Now, simulate.ExecuteOptions{At: c.Now})
+	round := planner.Run(c.Scope.Input(doc, c.Now).Root(), c.Now)
 	return slices.ContainsFunc(round.Steps, func(s simulate.Step) bool { return s.Action.Node == c.Node })
 }
 

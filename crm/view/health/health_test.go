@@ -15,6 +15,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
+	"systole/crm/control/planner"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -50,7 +51,7 @@ func TestFind(t *testing.T) {
 			case "settle":
 				root = settled(root)
 			case "settle-later":
-				rounds := simulate.Settle(root, now.Add(time.Minute), 10)
+				rounds := planner.Settle(root, now.Add(time.Minute), 10)
 				root = rounds[len(rounds)-1].CIB
 			case "inject":
 				for line := range strings.Lines(d.Input) {
@@ -155,7 +156,7 @@ func configured(t *testing.T, root *cib.Element, text string) *cib.Element {
 }
 
 func settled(root *cib.Element) *cib.Element {
-	rounds := simulate.Settle(root, now, 10)
+	rounds := planner.Settle(root, now, 10)
 	return rounds[len(rounds)-1].CIB
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/problem"
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -23,15 +23,15 @@ type schedule struct {
 	*finder
 	explain.Outages
 	plan    *scheduler.Result
-	targets []status.NodeID  // the node on which each resource will run, by its index
-	waits   []promotion.Wait // promotions that wait for another node
+	targets []status.NodeID // the node on which each resource will run, by its index
+	waits   []planner.Wait  // promotions that wait for another node
 }
 
 // schedule runs the scheduler on first use. A cluster in which everything runs never needs it.
 func (c *finder) schedule() schedule {
 	if c.cachedSchedule == nil {
-		plan, waits := promotion.Schedule(c.s, scheduler.Options{PlanOnly: true})
-		c.cachedSchedule = &schedule{c, explain.NewOutages(plan), plan, plan.Goes(), waits}
+		plan := planner.Make(c.s, scheduler.Options{PlanOnly: true})
+		c.cachedSchedule = &schedule{c, explain.NewOutages(plan.Result), plan.Result, plan.Goes(), plan.Waits}
 	}
 	return *c.cachedSchedule
 }

@@ -6,7 +6,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/activity"
 	"systole/crm/control/controller"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/problem"
 	"systole/crm/status"
 )
@@ -41,10 +41,10 @@ func (sched schedule) explainWait(p *problem.Problem, clone *status.Resource) {
 	})
 	for _, instance := range sched.promotedInstances() {
 		if instance.Node.Unproven || instance.Unprobed && promotes { // the scheduler itself waits for these
-			waits = append(waits, promotion.Wait{Instance: instance, Withheld: instance.Node.Unproven})
+			waits = append(waits, planner.Wait{Instance: instance, Withheld: instance.Node.Unproven})
 		}
 	}
-	i := slices.IndexFunc(waits, func(w promotion.Wait) bool { return sched.s.Top(w.Resource.Index) == clone.Index })
+	i := slices.IndexFunc(waits, func(w planner.Wait) bool { return sched.s.Top(w.Resource.Index) == clone.Index })
 	if i < 0 {
 		return
 	}

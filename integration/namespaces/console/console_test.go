@@ -52,8 +52,9 @@ func TestConsole(t *testing.T) {
 	}
 	var site strings.Builder
 	for i := range resources {
-		fmt.Fprintf(&site, "primitive r%d ocf:pacemaker:Dummy meta is-managed=false\n", i)
+		fmt.Fprintf(&site, "primitive r%d ocf:pacemaker:Dummy meta is-managed=%t\n", i, i == 1)
 	}
+	site.WriteString("location first r1 10: a\n")
 	if _, err := c.Crm(ctx, c.Nodes[0], "-F", "configure", "property", "stonith-enabled=false"); err != nil {
 		t.Fatal(err)
 	}
@@ -125,8 +126,8 @@ func TestConsole(t *testing.T) {
 	}
 	do(p.Press("Escape"))
 	do(p.Eval(`document.querySelector("[data-resource=r1]").click()`, nil))
-	do(p.Await(ctx, `performance.getEntriesByName(location.origin + "/permitted").length >= 7`)) // two of the node, five of the resource
-	do(p.Await(ctx, `[...document.querySelectorAll("#detail [data-wish]")].map((b) => b.textContent).join() === "Move to a,Move to b,Move to c"`))
+	do(p.Await(ctx, `performance.getEntriesByName(location.origin + "/permitted").length >= 6`)) // two of the node, four of the resource
+	do(p.Await(ctx, `[...document.querySelectorAll("#detail [data-wish]")].map((b) => b.textContent).join() === "Move to b,Move to c"`))
 	press("Move to b")
 	do(p.Await(ctx, `document.querySelector("#detail [data-act]")`))
 	press("Do it")

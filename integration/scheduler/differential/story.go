@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/planner"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/transition"
@@ -76,7 +77,7 @@ const mostRounds = 4
 
 func (s story) settles(*rand.Rand) story {
 	for range mostRounds {
-		round := simulate.Run(s.root, s.now, simulate.ExecuteOptions{At: s.now})
+		round := planner.Run(s.root, s.now)
 		if round.Idle() {
 			break
 		}

@@ -13,21 +13,22 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/admin/preview"
 	"systole/crm/api"
-	"systole/crm/problem"
 	"systole/crm/service/lvs"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"
+	"systole/crm/view/verdict"
 )
 
 // Snapshot is the result of one poll of the cluster.
 type Snapshot struct {
-	HealthyHeadline string // the headline while there are no problems
+	verdict.Verdict // the screen judges nothing itself
+	Headline        string
 	Failover        string // the forecast in one line
 	Farm            string // the roles of the nodes in a web farm
 	Board           display.Board
 	Status          api.Status
-	Problems        []problem.Problem  // the worst first; the screen detects none itself
 	Weights         []lvs.Weight       // each node's share of the balanced load
 	Events          []api.HistoryEvent // the latest events, oldest first
 }
@@ -46,9 +47,10 @@ type Model struct {
 	resource, node string // the selection, by name, so that it survives changes of the list
 	page           *page  // if not nil, replaces the main screen
 	confirmation   *confirmation
-	message        string // the result of the last action
-	lastRequest    int    // the number of the last request, by which outdated answers are recognized
-	lastAction     int    // the request number of the last change; its result is shown whatever was pressed since
+	confirmed      *confirmation // the last one that got its "y"
+	message        string        // the result of the last action
+	lastRequest    int           // the number of the last request, by which outdated answers are recognized
+	lastAction     int           // the request number of the last change; its result is shown whatever was pressed since
 }
 
 // page is a scrollable text that fills the screen.
@@ -97,6 +99,8 @@ type (
 		Number int
 		Text   string
 		Failed bool
+		// Outdated is true if a change was not made, because its preview is now Text.
+		Outdated bool
 	}
 )
 
@@ -111,6 +115,7 @@ func (Answer) event()          {}
 type Effect struct {
 	Number      int
 	Command     []string // runs crm with these arguments
+	Confirmed   []string // the preview that the user has confirmed, if the command is a change
 	Events, Log bool     // fetch the cluster's events, or this node's daemon log
 	Directors   bool     // polls the directors; the result is a [DirectorsPolled]
 	Quit        bool
@@ -320,7 +325,7 @@ func (m Model) proposeAction(k Key) (Model, []Effect) {
 	q := confirmation{}
 	switch {
 	case k == "c" && m.resource != "":
-		q = confirmation{text: "Clean up " + m.resource + "?", command: []string{"resource", "cleanup", m.resource}, lines: m.cleanupPreview()}
+		q = confirmation{text: "Clean up " + m.resource + "?", command: []string{"resource", "cleanup", m.resource}}
 	case k == "+" && m.resource != "":
 		q = confirmation{text: "Start " + m.resource + "?", command: []string{"resource", "start", m.resource}}
 	case k == "-" && m.resource != "":
@@ -341,32 +346,9 @@ func (m Model) proposeAction(k Key) (Model, []Effect) {
 		return m, nil
 	}
 	m.confirmation = &q
-	if q.lines != nil {
-		return m, nil
-	}
 	m.lastRequest++
 	q.waiting = m.lastRequest
 	return m, []Effect{{Number: m.lastRequest, Command: append(slices.Clone(q.command), "--dry-run")}}
-}
-
-// cleanupPreview describes what a cleanup of the selected resource would do.
-func (m Model) cleanupPreview() []string {
-	var lines []string
-	names := m.snapshot.descendants(m.resource)
-	for _, f := range m.snapshot.Board.Failures {
-		if slices.Contains(names, f.Resource) {
-			lines = append(lines, fmt.Sprintf("  * clear: %s of %s failed on %s: %s", f.Operation, f.Resource, f.Node, f.Result))
-		}
-	}
-	for _, f := range m.snapshot.Board.FailCounts {
-		if slices.Contains(names, f.Resource) {
-			lines = append(lines, fmt.Sprintf("  * clear: %s failed %s on %s", f.Resource, times(f.Count), f.Node))
-		}
-	}
-	if len(lines) == 0 {
-		return []string{"There are no failures to clear."}
-	}
-	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it on a node where it failed")...)
 }
 
 // descendants returns the IDs of a resource, its members and their instances.
@@ -392,8 +374,8 @@ func (m Model) onConfirmKey(k Key) (Model, []Effect) {
 	}
 	if k == "y" && q.waiting == 0 && !q.refused {
 		m.lastRequest++
-		m.confirmation, m.message, m.lastAction = nil, "...", m.lastRequest
-		return m, []Effect{{Number: m.lastRequest, Command: q.command}}
+		m.confirmation, m.confirmed, m.message, m.lastAction = nil, q, "...", m.lastRequest
+		return m, []Effect{{Number: m.lastRequest, Command: q.command, Confirmed: q.lines}}
 	}
 	if k != "y" {
 		m.confirmation, m.message = nil, "Nothing was changed."
@@ -437,8 +419,13 @@ func (m Model) onAnswer(a Answer) Model {
 		m.page = &p
 	case m.confirmation != nil && m.confirmation.waiting == a.Number:
 		q := *m.confirmation
-		q.lines, q.waiting, q.refused = lines, 0, a.Failed
+		q.lines, q.waiting, q.refused = lines, 0, a.Failed || preview.IsRefused(a.Text)
 		m.confirmation = &q
+	case m.lastAction == a.Number && a.Outdated:
+		q := *m.confirmed
+		q.lines, q.refused = lines, preview.IsRefused(a.Text)
+		q.text = preview.Changed + " " + strings.TrimPrefix(q.text, preview.Changed+" ")
+		m.confirmation, m.message = &q, ""
 	case m.lastAction == a.Number:
 		m.message = "Done. " + strings.Join(strings.Fields(a.Text), " ")
 		if a.Failed {

@@ -2,9 +2,12 @@ package monitor
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync"
 	"time"
 
+	"systole/crm/admin/preview"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/lvs/directorstate"
 )
@@ -103,6 +106,10 @@ func (l *loop) do(ctx context.Context, e Effect) {
 	}
 	fetch := func(ctx context.Context) (string, error) { return l.Command(ctx, e.Command) }
 	switch {
+	case e.Confirmed != nil:
+		fetch = func(ctx context.Context) (string, error) {
+			return preview.RunAsShown(ctx, l.Command, e.Command, strings.Join(e.Confirmed, "\n"))
+		}
 	case e.Events:
 		fetch = l.Events
 	case e.Log:
@@ -112,7 +119,7 @@ func (l *loop) do(ctx context.Context, e Effect) {
 	if err != nil && text == "" {
 		text = err.Error()
 	}
-	l.send(ctx, Answer{Number: e.Number, Text: text, Failed: err != nil})
+	l.send(ctx, Answer{Number: e.Number, Text: text, Failed: err != nil, Outdated: errors.Is(err, preview.ErrOutdated)})
 }
 
 // poll polls the cluster after each change, and at least once in maxPollInterval.

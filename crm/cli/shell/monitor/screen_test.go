@@ -15,12 +15,14 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/service/lvs"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
+	"systole/crm/view/verdict"
 )
 
 var start = time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC)
@@ -38,7 +40,7 @@ func facts(t *testing.T, name string, changes ...string) *Snapshot {
 	}
 	v := display.View{Status: status.Unpack(root, start), Updated: start}
 	problems := health.Find(health.Facts{Status: v.Status, Now: start})
-	return &Snapshot{Board: v.Board(), HealthyHeadline: health.HealthyHeadline(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
+	return &Snapshot{Board: v.Board(), Headline: verdict.Of(forecast.Forecast{}).Headline(v.Status), Verdict: verdict.Of(forecast.Forecast{Problems: problems}), Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
 }
 
 // play changes facts in the ways that the golden screens name.
@@ -47,7 +49,7 @@ var play = map[string]func(*Snapshot){
 		f.Status.Transition = api.TransitionStatus{State: api.TransitionRunning, Waiting: []string{"proof that delta is silent"},
 			Awaited: []api.Awaited{{Node: "alpha", Resource: "nginx", Task: "start", Since: start.Add(-3 * time.Second), Until: start.Add(17 * time.Second)}}}
 	},
-	"calm": func(f *Snapshot) { f.Problems = nil },
+	"calm": func(f *Snapshot) { f.Verdict = verdict.Of(forecast.Forecast{}) },
 	"no quorum": func(f *Snapshot) {
 		f.Problems = []problem.Problem{{Kind: problem.NoQuorum, Severity: problem.Critical, Handling: problem.NeedsPerson, Since: start.Add(-time.Minute), Resources: []string{"vip", "lazy"},
 			Nodes: []string{"beta", "alpha"}, Summary: "Node beta has no quorum", Cause: "There is no majority, because alpha and delta do not answer.", Remedy: "Bring back a majority of the nodes."}}

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/clipperhouse/displaywidth"
+
 	"systole/crm/api"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/view/display"
+	"systole/crm/view/verdict"
 )
 
 // These are the dimensions of the smallest usable screen.
@@ -99,8 +101,8 @@ func (m Model) header(width int) []Line {
 	if !m.unreachableSince.IsZero() {
 		out = append(out, styled(Alert, clipped(m.unreachableNotice(), width, noticeLines))...)
 	}
-	if m.unreachableSince.IsZero() && len(m.snapshot.Problems) == 0 {
-		out = append(out, styled(Good, clipped("OK: "+m.snapshot.HealthyHeadline, width, 1))...)
+	if m.unreachableSince.IsZero() && m.snapshot.State == verdict.OK {
+		out = append(out, styled(Good, clipped(m.snapshot.Headline, width, 1))...)
 	}
 	if m.unreachableSince.IsZero() && m.snapshot.Farm != "" {
 		out = append(out, styled(Plain, clipped(m.snapshot.Farm, width, 1))...)

@@ -19,7 +19,6 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/options"
-	"systole/crm/service/failover"
 	"systole/crm/status"
 	"systole/crm/view/display"
 )
@@ -160,9 +159,6 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	if m.daemon != nil {
 		m.daemon.addHeading(v, st)
 		v.Lags = display.Lags(v.Status)
-		if client, err := m.source.Client(); err == nil {
-			v.Failover = display.Folded(failover.Summary(ctx, client, st))
-		}
 	}
 	return v, nil
 }

@@ -5,23 +5,23 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
 	"systole/crm/service/lvs"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
 	"systole/crm/view/incident"
+	"systole/crm/view/verdict"
 )
 
 // This file has what crm status shows and crm_mon does not.
 
-// Daemon lets "crm status" supply facts that only the daemon knows, and receive the verdict (the one-line health summary).
+// Daemon lets "crm status" supply facts that only the daemon knows, and receive the headline.
 type Daemon struct {
-	Status   func() (api.Status, error)
-	Problems func() ([]problem.Problem, error)
+	Status func() (api.Status, error)
+	Health func() (verdict.Verdict, error)
 	// Layout has the width to which the status is fitted.
 	Layout incident.Layout
-	// Verdict is the first line of the status, once that has been shown.
-	Verdict string
+	// Headline is the first line of the status, once that has been shown.
+	Headline string
 }
 
 // addHeading puts the overall verdict and Systole's version at the top of a view, and adds the list of services.
@@ -32,14 +32,14 @@ func (d *Daemon) addHeading(v *display.View, st api.Status) {
 		v.Pair = pair.Describe(st.Pair.State, st.Pair.Peer)
 	}
 	v.Farm = lvs.FarmText(v.Status)
-	all, err := d.Problems()
+	judged, err := d.Health()
 	if err != nil {
 		return
 	}
-	d.Verdict = "OK: " + health.HealthyHeadline(v.Status)
-	if len(all) > 0 {
-		d.Verdict = incident.Lead(incident.Group(all))
+	d.Headline = judged.Headline(v.Status)
+	v.Heading = display.OneLine(d.Headline) + "\n\n" + v.Heading
+	v.Services = health.Services(v.Status, st.Node, judged.Problems)
+	if st.Quorum {
+		v.Failover = display.Folded(judged.Forecast().Summary())
 	}
-	v.Heading = display.OneLine(d.Verdict) + "\n\n" + v.Heading
-	v.Services = health.Services(v.Status, st.Node, all)
 }

@@ -10,7 +10,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
-	"systole/crm/simulate"
+	"systole/crm/control/planner"
 )
 
 // Roles lists machines, separated by spaces, from a, b and c. The first two are the pair.
@@ -78,7 +78,7 @@ func Settled(t *testing.T, roles Roles) *cib.CIB {
 		t.Fatal(err)
 	}
 	root := doc.Root().WithChildren(draft.Configuration(), doc.Root().Child("status"))
-	rounds := simulate.Settle(root, time.Unix(1e9, 0), 10)
+	rounds := planner.Settle(root, time.Unix(1e9, 0), 10)
 	if doc, err = cib.FromRoot(rounds[len(rounds)-1].CIB); err != nil {
 		t.Fatal(err)
 	}

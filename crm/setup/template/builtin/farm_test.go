@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -41,6 +42,9 @@ func farmUpdate(c *Cluster, changes string) (Update, string, error) {
 func scriptsOf(steps []Step) (all string) {
 	for _, s := range steps {
 		all += s.Script + "\n"
+		if s.Action != nil {
+			all += fmt.Sprintf("%T%[1]v\n", s.Action)
+		}
 	}
 	return all
 }
@@ -62,7 +66,7 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantInOrder(t, scripts, "unfenced-takeover=confirm", "c set needs-fencing false", "mask nfs-server", "a set lamp-share", "a set lamp-web")
+	wantInOrder(t, scripts, "SetProperty{unfenced-takeover confirm}", "SetAttribute{c needs-fencing false}", "mask nfs-server", "SetAttribute{a lamp-share prepared}", "SetAttribute{a lamp-web prepared}")
 	wantInOrder(t, grown.To.Script(), `clientspec="127.0.0.1 192.0.2.11 192.0.2.13"`, `allow="192.0.2.11 192.0.2.13"`, "device=eth7", "real 192.0.2.13:443 node=c")
 	if !slices.Equal(grown.From.Rendered.Files, grown.To.Rendered.Files) {
 		t.Error("growing changes the pair's files")
@@ -74,7 +78,7 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantInOrder(t, scriptsOf(plan.Steps["c"]), "disable --now apache2 mariadb", "--to c /etc/apache2", "c set lamp-web")
+	wantInOrder(t, scriptsOf(plan.Steps["c"]), "disable --now apache2 mariadb", "--to c /etc/apache2", "SetAttribute{c lamp-web prepared}")
 
 	c.Here = "a"
 	c.Attributes["a"]["lamp-share"], c.Attributes["c"] = "prepared", map[string]string{"lamp-web": "prepared"}
@@ -87,9 +91,9 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	if err != nil || shrunk.To.Answers != grown.From.Answers {
 		t.Fatalf("%v, with the answers\n%s", err, shrunk.To.Answers.Text)
 	}
-	wantInOrder(t, scripts, "c delete lamp-web", "a delete lamp-share", "unmask")
+	wantInOrder(t, scripts, "DeleteAttribute{c lamp-web}", "DeleteAttribute{a lamp-share}", "unmask")
 	work, _ := shrunk.Plan(*c)
-	wantInOrder(t, scriptsOf(work.Undo), "a set lamp-share", "c set lamp-web")
+	wantInOrder(t, scriptsOf(work.Undo), "SetAttribute{a lamp-share prepared}", "SetAttribute{c lamp-web prepared}")
 }
 
 func TestFarmIsRefused(t *testing.T) {
@@ -126,7 +130,7 @@ func TestDirectorsStopBeforeTheyAreDeleted(t *testing.T) {
 	}
 	c.Machines[0].Answers, c.Machines[1].Answers = grown.To.Answers.Text, grown.To.Answers.Text
 	c.Resources = grown.To.IDs("primitive", "clone")
-	for changes, want := range map[string]string{"directors=none": "stop directors site-real\n", "directors=none webs=none": "stop directors reals share-routes\n"} {
+	for changes, want := range map[string]string{"directors=none": "StopResources{[directors site-real]}", "directors=none webs=none": "StopResources{[directors reals share-routes]}"} {
 		_, scripts, _ := farmUpdate(c, changes)
 		wantInOrder(t, scripts, want)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
+	"systole/crm/control/planner"
 	"systole/crm/service/lvs"
 	"systole/crm/setup/template/frozen"
 	"systole/crm/simulate"
@@ -23,7 +24,7 @@ func runningFarm(t *testing.T, changes string) *cib.Element {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rounds := simulate.Settle(coldFarm(t, u.To.Script(), changes), cases.Now, 5)
+	rounds := planner.Settle(coldFarm(t, u.To.Script(), changes), cases.Now, 5)
 	return rounds[len(rounds)-1].CIB
 }
 
@@ -57,7 +58,7 @@ type plan struct {
 }
 
 func planFor(t *testing.T, root *cib.Element) plan {
-	round := simulate.Run(root, cases.Now, simulate.ExecuteOptions{At: cases.Now})
+	round := planner.Run(root, cases.Now)
 	if len(round.Waiting) > 0 {
 		t.Fatalf("the plan is stuck before %s", round.Waiting[0].Key)
 	}
@@ -160,10 +161,10 @@ func TestUpdateOfAReleasedFarmRestartsNoServer(t *testing.T) {
 			if !known {
 				t.Fatal("the last release does not know the answers")
 			}
-			rounds := simulate.Settle(coldFarm(t, old.Configuration, changes), cases.Now, 5)
+			rounds := planner.Settle(coldFarm(t, old.Configuration, changes), cases.Now, 5)
 			configuration := coldFarm(t, u.To.Script(), changes).Child("configuration")
 			updated := rounds[len(rounds)-1].CIB.ReplaceChild(0, configuration)
-			rounds = simulate.Settle(updated, cases.Now, 5)
+			rounds = planner.Settle(updated, cases.Now, 5)
 			if !rounds[len(rounds)-1].Idle() {
 				t.Fatal("the cluster does not come to rest")
 			}

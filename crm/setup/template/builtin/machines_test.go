@@ -250,16 +250,21 @@ func (w *world) activate(p place, node string) {
 func (w *world) carryOut(h *machine, p place, steps ...Step) {
 	for _, s := range steps {
 		says := func(words string) bool { return strings.Contains(s.What, words) }
-		switch words := strings.Fields(strings.Replace(s.Script, "crm -w ", "crm ", 1)); {
+		switch a := s.Action.(type) {
+		case datastep.SetAttribute:
+			w.attributes[a.Node][a.Name] = a.Value
+			continue
+		case datastep.DeleteAttribute:
+			delete(w.attributes[a.Node], a.Name)
+			continue
+		case datastep.SetProperty:
+			w.configure("property " + a.Name + "=" + a.Value)
+			continue
+		}
+		switch {
 		case s.File.Path != "":
 			w.write(h, s.Record)
 			w.write(h, s.File)
-		case strings.HasPrefix(s.Script, "crm node attribute"):
-			w.attributes[words[3]][words[5]] = words[6]
-		case strings.HasPrefix(s.Script, "crm -w node attribute"):
-			delete(w.attributes[words[3]], words[5])
-		case strings.HasPrefix(s.Script, "crm configure property"):
-			w.configure("property " + words[3])
 		case says("write-protected mount point"), says("put back the files"), says("make the mount points writable"):
 			w.setAside(h, p, s.Action)
 		case says("second half of the mirror"):

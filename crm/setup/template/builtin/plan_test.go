@@ -95,13 +95,14 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (output string)
 	m := &c.Machines[side]
 	for _, s := range plan.Steps[m.Node] {
 		output += s.What + "\n"
+		_, setsAttribute := s.Action.(datastep.SetAttribute)
 		switch words := strings.Fields(s.Script); {
 		case strings.HasPrefix(s.File.Path, inspect.AnswersDir):
 			m.Rendered = &s.Record.Text
 			m.Answers, m.AnswersSaved = s.File.Text, slices.MaxFunc([]time.Time{c.Machines[0].AnswersSaved, c.Machines[1].AnswersSaved}, time.Time.Compare).Add(time.Second)
 		case s.File.Path != "":
 			m.Files[s.File.Path] = inspect.File{Path: s.File.Path, Checksum: inspect.Checksum(s.File.Text)}
-		case strings.HasPrefix(s.Script, "crm node attribute"):
+		case setsAttribute:
 			c.Attributes[m.Node] = map[string]string{lampPair: "prepared"}
 		case s.Action != nil:
 			m.Disks[2].Use = "has data (drbd)"

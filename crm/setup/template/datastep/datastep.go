@@ -1,4 +1,4 @@
-// Package datastep has the steps of a template that format, copy, move or delete data.
+// Package datastep has the steps of a template that format, copy, move or delete data, or that change the cluster.
 //
 // A step is a struct of plain values. A template plans it as an [Action], and [Do] carries it out on this machine.
 // The plan may be hours old by then, so each step checks again whatever it relies on. A step that has failed or was
@@ -54,6 +54,11 @@ type Cluster interface {
 
 	// Delete removes stopped resources in one commit.
 	Delete(ctx context.Context, resources []string) error
+
+	SetProperty(ctx context.Context, name, value string) error
+	// SetAttribute and DeleteAttribute change a permanent attribute of a node. The latter waits for what then stops or moves.
+	SetAttribute(ctx context.Context, node, name, value string) error
+	DeleteAttribute(ctx context.Context, node, name string) error
 }
 
 // Do carries out a step with the umask 022, which it sets for the whole process.

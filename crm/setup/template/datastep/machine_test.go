@@ -100,6 +100,7 @@ func wantError(t *testing.T, err error, text string) {
 
 // machine implements [Programs] and [Cluster]. Both kinds of call are written as command lines.
 type machine struct {
+	Cluster // for the settings, which no step here changes
 	*testing.T
 	root string
 	disk string // what a mount of the storage shows

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/control/catalog"
 	"systole/crm/setup/template"
+	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"
 )
 
@@ -75,7 +76,7 @@ func (v *Values) PlanUpdate(common *template.Planner, update template.Update, pl
 	plan.Warnings = slices.Concat(u.conversionWarnings(), u.farmWarnings())
 	plan.Before = u.steps()
 	if u.stopsWordPress() {
-		plan.Undo = []template.Step{{What: "keep the site running", Script: "crm -w resource start wordpress"}}
+		plan.Undo = []template.Step{{What: "keep the site running", Action: datastep.StartResources{IDs: []string{"wordpress"}}}}
 	}
 	u.planFarm(planner{common, v}, &plan.Work)
 }
@@ -106,7 +107,7 @@ func (u Change) steps() (steps []template.Step) {
 	steps = append(steps, u.copyToPeer()...)
 	if u.stopsWordPress() {
 		const what = "stop the resource wordpress, which app replaces"
-		steps = append(steps, template.Step{What: what, Script: "crm -w resource stop wordpress"})
+		steps = append(steps, template.Step{What: what, Action: datastep.StopResources{IDs: []string{"wordpress"}}})
 	}
 	if !slices.Equal(urgentDatabaseSettings(u.From), urgentDatabaseSettings(u.To)) {
 		steps = append(steps, databaseFile.activation())

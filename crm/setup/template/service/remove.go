@@ -51,6 +51,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 	}{v, here.Node, here.Storage.Source, p.Answers.Path, p.Template.RecordFile(), result}
 	r.After = append(r.After,
 		template.Step{What: what, Script: texts.Render("release.sh", freeing)},
+		template.Step{What: "take " + here.Node + " off the service's machines", Action: datastep.DeleteAttribute{Node: here.Node, Name: string(v.Names().Attribute())}},
 		template.Step{What: "remove the template's files", Script: texts.Render("forget.sh", removed)})
 	r.Outcome = texts.Render("removed.txt", removed)
 	return r

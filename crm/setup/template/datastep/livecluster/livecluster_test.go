@@ -1,10 +1,8 @@
 package livecluster
 
 import (
-	"context"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -72,24 +70,18 @@ func TestClearTargetRoleLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// recorder runs nothing.
-type recorder struct {
-	datastep.SystemPrograms
-	lines []string
-}
-
-func (r *recorder) Run(_ context.Context, c datastep.Command) (string, error) {
-	r.lines = append(r.lines, strings.Join(c.Args, " "))
-	return "", nil
-}
-
-func TestCommandsGoToTheSameDaemon(t *testing.T) {
-	socket, r := t.TempDir()+"/socket", &recorder{}
-	c, ctx := cluster{at(source.Place{Kind: source.Live, Path: socket}), r}, t.Context()
-	err := errors.Join(c.Stop(ctx, []string{"pg", "pg-disks"}), c.RequestStart(ctx, []string{"pg"}))
-	crm := "crm --socket " + socket
-	want := []string{crm + " -w resource stop pg pg-disks", crm + " resource start pg"}
-	if !slices.Equal(r.lines, want) {
-		t.Errorf("got %q, %v; want %q", r.lines, err, want)
+func TestSettingsAndDeletion(t *testing.T) {
+	c, path := onFile(t)
+	ctx := t.Context()
+	err := errors.Join(c.SetProperty(ctx, "voting-nodes", "data"), c.SetAttribute(ctx, "b", "service-pg", "origin"), c.RequestStart(ctx, []string{"pg"}),
+		c.Delete(ctx, []string{"other"}))
+	after, _ := os.ReadFile(path)
+	for text, want := range map[string]bool{`name="voting-nodes" value="data"`: true, `name="service-pg" value="origin"`: true, "Stopped": false, `id="other"`: false} {
+		if err != nil || strings.Contains(string(after), text) != want {
+			t.Errorf("%s: want %t, got %v and\n%s", text, want, err, after)
+		}
+	}
+	if c.RequestStart(ctx, []string{"gone"}) == nil || c.SetAttribute(ctx, "c", "x", "y") == nil {
+		t.Error("an unknown resource or node is no error")
 	}
 }

@@ -4,6 +4,5 @@ if [ -e /etc/drbd.d/systole-{{.Names.Group}}.res ]; then
 	rm /etc/drbd.d/systole-{{.Names.Group}}.res
 fi
 {{- end}}
-crm_attribute --node {{.Here}} --name {{.Names.Attribute}} --delete
 rm -f {{.Answers}} {{.Record}} {{.Volume.MarkFile}} {{.Volume.MarkFile}}.fstab
 rmdir {{.Volume.Mount}} 2>/dev/null || true

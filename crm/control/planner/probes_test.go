@@ -1,10 +1,10 @@
-package controller
+package planner
 
 import (
 	"slices"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/integration/scheduler/world"
@@ -17,13 +17,9 @@ func beforeProbes(t *testing.T, text string) (done []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := cib.FromRoot(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := Scheduler()(c, world.Now)
-	if err != nil || len(p.Faults) > 0 {
-		t.Fatal(err, p.Faults)
+	p := Make(status.Unpack(root, world.Now), scheduler.Options{})
+	if p.Objections != nil {
+		t.Fatal(p.Objections)
 	}
 	run := transition.NewRun(p.Graph)
 	walk := func(hold bool) {

@@ -1,11 +1,4 @@
-// Package promotion wraps the scheduler so that it never promotes a clone instance while another one may still be promoted.
-//
-// Like Pacemaker's, the scheduler assumes that an instance is unpromoted after a failed demote, and stopped while it has no
-// history. So [Schedule] makes each promotion wait for the probe, stop or fencing that would confirm the assumption. If the plan
-// has no such action, it plans again without that promotion, so that nothing is demoted or notified in vain.
-//
-// The controller, health, explain and the forecast call it; crm_simulate does not. The package is pure.
-package promotion
+package planner
 
 import (
 	"fmt"
@@ -22,6 +15,12 @@ import (
 	"systole/resources"
 )
 
+// This file keeps a clone instance from being promoted while another one may still be.
+//
+// Like Pacemaker's, the scheduler assumes that an instance is unpromoted after a failed demote, and stopped while it has no
+// history. So each promotion must wait for the probe, stop or fencing that would confirm the assumption. If the plan has no such
+// action, it is made again without that promotion, so that nothing is demoted or notified in vain.
+
 // Wait is an instance that may be promoted, and that holds up the promotion of another one.
 type Wait struct {
 	activity.Instance
@@ -33,8 +32,8 @@ func (w Wait) String() string {
 	return fmt.Sprintf("%s may still be promoted on %s, so the cluster promotes no other instance", w.ID, w.Node.Name)
 }
 
-// Schedule is [scheduler.ScheduleStatus] under this package's rule. The result's status has the resources and nodes of s.
-func Schedule(s *status.Status, options scheduler.Options) (*scheduler.Result, []Wait) {
+// scheduleSafePromotions is [scheduler.ScheduleStatus] under this file's rule.
+func scheduleSafePromotions(s *status.Status, options scheduler.Options) (*scheduler.Result, []Wait) {
 	if !slices.ContainsFunc(s.Resources, func(r status.Resource) bool { return r.Promotable }) {
 		return scheduler.ScheduleStatus(s, options), nil
 	}
@@ -46,7 +45,7 @@ func Schedule(s *status.Status, options scheduler.Options) (*scheduler.Result, [
 		plan := scheduler.ScheduleStatus(s, options)
 		awaited, unresolved := awaitResolvers(plan)
 		withheld := withhold(plan, unresolved, banned)
-		if withheld == nil || err != nil { // the controller's audit leaves out what is still unsafe
+		if withheld == nil || err != nil { // the audit leaves out what is still unsafe
 			return plan, appendWaits(waits, awaited, false)
 		}
 		waits = appendWaits(waits, withheld, true)
@@ -72,14 +71,15 @@ func awaitResolvers(plan *scheduler.Result) (awaited, unresolved []audit.Uncerta
 	if !slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool { return s.Action.Is(resources.ActionPromote) }) {
 		return nil, nil
 	}
+	synapses := indexed(g)
 	for _, d := range audit.UncertainInstances(plan.Status, g) {
-		i := slices.IndexFunc(d.Resolvers, func(id transition.ActionID) bool { return !prerequisites(g, id)[d.Promotion.ID] })
+		i := slices.IndexFunc(d.Resolvers, func(id transition.ActionID) bool { return !synapses.before(id)[d.Promotion.ID] })
 		if i < 0 {
 			unresolved = append(unresolved, d)
 			continue
 		}
 		awaited = append(awaited, d)
-		earlier := prerequisites(g, d.Resolvers[i]) // these cannot wait for it
+		earlier := synapses.before(d.Resolvers[i]) // these cannot wait for it
 		for k := range g.Synapses {
 			x := &g.Synapses[k]
 			if (x.Action == d.Promotion || announces(x.Action, d.Promotion)) && !earlier[x.Action.ID] {
@@ -93,24 +93,6 @@ func awaitResolvers(plan *scheduler.Result) (awaited, unresolved []audit.Uncerta
 func announces(a, promotion *transition.Action) bool {
 	before := a.Meta("notify_type") == "pre" && a.Meta("notify_operation") == promotion.Task
 	return a.Is(resources.ActionNotify) && before && a.Resource.ID == promotion.Resource.ID
-}
-
-// prerequisites are the actions that an action waits for, directly or not.
-func prerequisites(g *transition.Graph, id transition.ActionID) map[transition.ActionID]bool {
-	inputs := make(map[transition.ActionID][]transition.ActionID, len(g.Synapses))
-	for _, x := range g.Synapses {
-		inputs[x.Action.ID] = x.Inputs
-	}
-	all := map[transition.ActionID]bool{}
-	for queue := []transition.ActionID{id}; len(queue) > 0; queue = queue[1:] {
-		for _, input := range inputs[queue[0]] {
-			if !all[input] {
-				all[input] = true
-				queue = append(queue, input)
-			}
-		}
-	}
-	return all
 }
 
 // withhold adds bans for the next attempt, and returns the instances that are the reason; nil if the plan is safe. It

@@ -1,4 +1,4 @@
-package controller
+package planner
 
 import (
 	"slices"
@@ -30,7 +30,7 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 		}
 		switch {
 		case a.Kind != transition.KindResource:
-		case isProbe(a):
+		case a.IsProbe():
 			probes = append(probes, a)
 		case a.Task == string(resources.ActionStart):
 			starts[a.Resource.ID] = append(starts[a.Resource.ID], a.ID)
@@ -49,7 +49,7 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 	}
 	for _, probe := range probes {
 		earlier := synapses.before(probe.ID)
-		for id := range reachable(starts[probe.Resource.ID], func(id transition.ActionID) []transition.ActionID { return next[id] }) {
+		for id := range transition.Reachable(starts[probe.Resource.ID], func(id transition.ActionID) []transition.ActionID { return next[id] }) {
 			a := synapses[id].Action
 			up := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
 			if a.Kind != transition.KindResource || !up || a.Resource.ID == probe.Resource.ID {
@@ -77,7 +77,7 @@ func awaitSameNodeProbes(g *transition.Graph, s *status.Status) {
 		}
 		at := place{status.BaseName(x.Action.Resource.ID), x.Action.Node}
 		switch {
-		case isProbe(x.Action):
+		case x.Action.IsProbe():
 			probes = append(probes, x.Action)
 		case x.Action.Is(resources.ActionStop, resources.ActionDemote):
 			downs[at], changing[at.node] = append(downs[at], x), true
@@ -125,16 +125,12 @@ func indexed(g *transition.Graph) synapseIndex {
 
 // before returns the actions that an action waits for, directly or not.
 func (all synapseIndex) before(id transition.ActionID) map[transition.ActionID]bool {
-	return reachable([]transition.ActionID{id}, func(id transition.ActionID) []transition.ActionID {
+	return transition.Reachable([]transition.ActionID{id}, func(id transition.ActionID) []transition.ActionID {
 		if x := all[id]; x != nil {
 			return x.Inputs
 		}
 		return nil
 	})
-}
-
-func isProbe(a *transition.Action) bool {
-	return a.Task == string(resources.ActionMonitor) && a.Interval() == 0
 }
 
 // disturbs reports whether an action is a stop, a demotion, or a notification that announces a change.
@@ -143,17 +139,4 @@ func disturbs(a *transition.Action) bool {
 		return a.Meta("notify_type") == "pre"
 	}
 	return a.Task == string(resources.ActionStop) || a.Task == string(resources.ActionDemote)
-}
-
-// reachable returns the actions that are one or more steps away from the given ones.
-func reachable(from []transition.ActionID, step func(transition.ActionID) []transition.ActionID) map[transition.ActionID]bool {
-	seen := map[transition.ActionID]bool{}
-	for queue := slices.Clone(from); len(queue) > 0; queue = queue[1:] {
-		for _, id := range step(queue[0]) {
-			if !seen[id] {
-				seen[id], queue = true, append(queue, id)
-			}
-		}
-	}
-	return seen
 }

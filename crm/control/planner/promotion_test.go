@@ -1,4 +1,4 @@
-package promotion_test
+package planner_test
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"systole/crm/control/audit"
-	"systole/crm/control/promotion"
+	"systole/crm/control/planner"
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -126,12 +126,13 @@ func TestSchedule(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			plan, waits := promotion.Schedule(status.Unpack(root, world.Now), scheduler.Options{})
+			plan := planner.Make(status.Unpack(root, world.Now), scheduler.Options{})
+			waits := plan.Waits
 			early, completes := begun(plan.Graph, "a")
 			if got := strings.Join(early, ", "); got != c.early || !completes {
 				t.Errorf("before a answers: %q, want %q; the graph completes: %v", got, c.early, completes)
 			}
-			if got := slices.ContainsFunc(waits, func(w promotion.Wait) bool { return w.Withheld }); got != c.withheld {
+			if got := slices.ContainsFunc(waits, func(w planner.Wait) bool { return w.Withheld }); got != c.withheld {
 				t.Errorf("withheld: %v, want %v", waits, c.withheld)
 			}
 			if objections := audit.Check(plan.Status, plan.Graph); objections != nil {
@@ -151,7 +152,8 @@ func TestPropPlansAreSafeAndEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := status.Unpack(root, world.Now)
-		plan, waits := promotion.Schedule(s, scheduler.Options{})
+		plan := planner.Make(s, scheduler.Options{})
+		waits := plan.Waits
 		if objections := audit.Check(plan.Status, plan.Graph); objections != nil {
 			t.Fatalf("%v in\n%s", objections, text)
 		}
@@ -175,7 +177,8 @@ func TestNodeThatHasLeftAnInstanceBehind(t *testing.T) {
 	}
 	states := root.Child("status")
 	root = root.WithChildren(root.Child("configuration"), states.ReplaceChild(0, states.Children()[0].With("left-behind", "true")))
-	plan, waits := promotion.Schedule(status.Unpack(root, world.Now), scheduler.Options{})
+	plan := planner.Make(status.Unpack(root, world.Now), scheduler.Options{})
+	waits := plan.Waits
 	if early, _ := begun(plan.Graph, "a"); slices.Contains(early, "promote db b") || len(waits) != 1 {
 		t.Errorf("the plan has %q, and the waits are %v", early, waits)
 	}

@@ -1,4 +1,4 @@
-package shell
+package goal
 
 import (
 	"slices"
@@ -23,7 +23,7 @@ func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 	indexOf := map[string]int{}
 	for i := range s.Resources {
 		r := &s.Resources[i]
-		if r.Kind != model.Primitive || id != "" && !contains(s, id, r) {
+		if r.Kind != model.Primitive || id != "" && !Contains(s, id, r) {
 			continue
 		}
 		name := r.BaseID
@@ -39,9 +39,9 @@ func primitivesIn(s *status.Status, id string) (all primitiveStates) {
 	return all
 }
 
-// contains reports whether the resource id is r itself, or a group, clone or bundle around r.
-func contains(s *status.Status, id string, r *status.Resource) bool {
-	return r.BaseID == id || r.ID == id || r.Parent != status.NoRes && contains(s, id, &s.Resources[r.Parent])
+// Contains reports whether the resource id is r itself, or a group, clone or bundle around r.
+func Contains(s *status.Status, id string, r *status.Resource) bool {
+	return r.BaseID == id || r.ID == id || r.Parent != status.NoRes && Contains(s, id, &s.Resources[r.Parent])
 }
 
 func (all primitiveStates) byID() map[string]primitiveState {
@@ -112,4 +112,12 @@ func (p primitiveState) failures() (sum int64) {
 		}
 	}
 	return sum
+}
+
+// Instances returns one instance of each primitive in a resource.
+func Instances(s *status.Status, id string) (all []*status.Resource) {
+	for _, p := range primitivesIn(s, id) {
+		all = append(all, p.instances[0])
+	}
+	return all
 }

@@ -1,0 +1,53 @@
+package goal
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"systole/crm/admin/source"
+	"systole/crm/cib"
+	"systole/crm/exit"
+	"systole/crm/status"
+)
+
+// Await waits until the cluster is idle, and returns its CIB. The error has exit status 113 if a goal was missed, or if there are
+// [regressions] since the CIB before; the CIB is nil after any other error.
+func Await(ctx context.Context, src *source.Source, before *cib.Element, goals ...Goal) (*cib.CIB, error) {
+	if err := Idle(ctx, src); err != nil {
+		return nil, err
+	}
+	after, err := src.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := status.Unpack(after.Root(), time.Now())
+	var missed []string
+	for _, check := range goals {
+		missed = append(missed, check(now)...)
+	}
+	if missed == nil {
+		missed = regressions(status.Unpack(before, now.Now), now)
+	}
+	if missed != nil {
+		return after, exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
+	}
+	return after, nil
+}
+
+// Idle waits until the running cluster has nothing more to do.
+func Idle(ctx context.Context, src *source.Source) error {
+	client, err := src.Client()
+	if err != nil {
+		return err
+	}
+	s, err := client.Settle(ctx, 0)
+	switch {
+	case err != nil:
+		return source.WithExitCode(err)
+	case !s.Settled:
+		return exit.Errorf(exit.Timeout, "the cluster is still busy with %s", strings.Join(s.Pending, ", "))
+	}
+	return nil
+}

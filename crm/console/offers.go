@@ -1,0 +1,87 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/admin/change"
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file decides which buttons a resource gets. One that could not do what it says is not offered.
+
+// addOffers fills in the offers of the rows and their cells.
+func addOffers(o *Overview, s *status.Status) {
+	v := effective.Read(s.Source, s.Now)
+	stopped := map[string]bool{}
+	for i := range o.Rows {
+		row := &o.Rows[i]
+		stopped[row.ID] = row.Stopped
+		r, isConfigured := v.Resource(row.ID)
+		if !isConfigured {
+			continue
+		}
+		if row.Failed {
+			row.Offers = append(row.Offers, "cleanup")
+		}
+		if slices.ContainsFunc(change.WithMembers(s.Source, row.ID), func(id string) bool { return change.ManualConstraints(s.Source, id) != nil }) {
+			row.Offers = append(row.Offers, "clear")
+		}
+		if row.Unmanaged {
+			row.Offers = append(row.Offers, offersToResume(v, r)...)
+			continue
+		}
+		switch {
+		case !row.Stopped:
+			row.Offers = append(row.Offers, "stop")
+		case !stopped[row.In]: // otherwise its group must be started
+			row.Offers = append(row.Offers, "start")
+		}
+		row.Offers = append(row.Offers, "unmanage")
+		if row.In == "" && !row.Stopped { // a member moves only with its group
+			addMoves(row, o.Nodes, v)
+		}
+	}
+}
+
+// offersToResume returns the action that undoes a resource's own setting. It is none if its node or the cluster is in maintenance.
+func offersToResume(v *effective.View, r effective.Resource) []string {
+	own := v.Values(r.Source, "meta_attributes")
+	isManaged, isSet := cib.ParseBool(own["is-managed"])
+	switch {
+	case cib.True(own["maintenance"]):
+		return []string{"manage"}
+	case isSet && !isManaged:
+		return []string{"resume"}
+	}
+	return nil
+}
+
+// addMoves offers the nodes that could take a top-level resource, or its promoted role.
+func addMoves(row *Row, nodes []Node, v *effective.View) {
+	for i, n := range nodes {
+		switch cell := &row.Cells[i]; {
+		case !n.Online || n.Standby || n.Maintenance:
+		case row.Kind == "clone":
+			if cell.State == "unpromoted" {
+				cell.Offer = "promote"
+			}
+		case cell.State == "" && !isKeptOff(v, row, n.Name):
+			cell.Offer = "move"
+		}
+	}
+}
+
+// isKeptOff reports whether a constraint that a move would not remove bans a part of a resource from a node.
+func isKeptOff(v *effective.View, row *Row, node string) bool {
+	return slices.ContainsFunc(row.Parts, func(id string) bool {
+		part, found := v.Resource(id)
+		outlastsMove := func(b effective.Ban) bool {
+			return b.Resource != row.ID || !strings.HasPrefix(b.Constraint, model.BanPrefix)
+		}
+		return found && slices.ContainsFunc(v.Bans(part, []effective.Attributes{v.Node(node)}), outlastsMove)
+	})
+}

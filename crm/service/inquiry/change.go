@@ -1,0 +1,67 @@
+package inquiry
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/control/planner"
+	"systole/crm/readiness"
+)
+
+// This file has the questions about a change.
+
+// Action is an action that the cluster would take.
+type Action struct {
+	// Action is the type of action, such as Start, Stop, Move or Promote.
+	Action string `json:"action"`
+	// Resource is the affected resource or, for a fencing action, the node to be fenced.
+	Resource string `json:"resource"`
+	// Detail is the node on which the action takes place, or both nodes for a move, such as "a -> b".
+	Detail string `json:"detail"`
+	Reason string `json:"reason"`
+	// Blocked is true if the action is needed but cannot be carried out.
+	Blocked bool `json:"blocked"`
+	// Unplaced is true if the resource stops because it has been assigned to no node.
+	Unplaced bool `json:"unplaced,omitempty"`
+}
+
+// Actions are what the cluster would do without a change, and with it.
+type Actions struct{ Before, After []Action }
+
+// Effect asks what the cluster would do until it is idle.
+var Effect = Question[struct{}, Actions]{"effect", func(_ context.Context, c Case, _ struct{}) (Actions, error) {
+	before := actionsUntilIdle(c.Before, c.Now)
+	if c.After == c.Before {
+		return Actions{before, before}, nil
+	}
+	return Actions{before, actionsUntilIdle(c.After, c.Now)}, nil
+}}
+
+// maxRounds is enough for a promotion that other resources wait for.
+const maxRounds = 4
+
+func actionsUntilIdle(root *cib.Element, now time.Time) (all []Action) {
+	for _, round := range planner.Settle(root, now, maxRounds) {
+		earlier := all
+		for _, c := range round.Plan.Plan.Changes {
+			if a := (Action{c.Verb, c.Subject, c.Detail, c.Reason, c.Blocked, c.Unplaced}); !slices.Contains(earlier, a) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}
+
+// Prediction is the result of [readiness.PredictMove].
+type Prediction struct {
+	readiness.Move
+	Blockers []readiness.Blocker
+}
+
+// Move asks what a change would start and stop, and whether a service would then run nowhere.
+var Move = Question[struct{}, Prediction]{"move", func(_ context.Context, c Case, _ struct{}) (p Prediction, _ error) {
+	p.Move, p.Blockers = readiness.PredictMove(c.Before, c.After, c.Now)
+	return p, nil
+}}
