@@ -16,11 +16,11 @@ primitive db service:db
 `
 	const stacked = "db:/srv:stacked"
 	for text, want := range map[string]string{
-		"group g fs vip db":                   stacked,
-		"group g db fs":                       "",
-		"group g fs db\nclone c g":            stacked,
-		"group g fs db meta ordered=false":    "db:/srv:colocated",
-		"group g fs db\nlocation l g -inf: b": stacked,
+		"group g fs vip db":                                            stacked,
+		"group g db fs":                                                "",
+		"group g fs db\nclone c g":                                     stacked,
+		"group g fs db meta ordered=false":                             "db:/srv:colocated",
+		"group g fs db\nlocation l g -inf: b":                          stacked,
 		"group g fs db\nlocation l g resource-discovery=never -inf: b": "",
 		"order o Mandatory: fs vip db\ncolocation c inf: db fs":        stacked,
 		"order o Mandatory: fs db":                                     "db:/srv:ordered",

@@ -100,9 +100,9 @@ func TestABanNamesTheOwnerOfABMC(t *testing.T) {
 func TestLevelsAreEffectiveToo(t *testing.T) {
 	const devices = "rsc_template t stonith:fence_x\nprimitive a @t\nprimitive b @t params 2: rule rack eq 2 pcmk_host_map=n3:8 params 1: pcmk_host_map=n1:7\n"
 	for text, want := range map[string]string{
-		"fencing_topology n3: a b":                                                         "a off n3",
-		"fencing_topology N3: b":                                                           "b off 8",
-		"group g a meta target-role=stopped\nfencing_topology n3: a b":                     "b off 8",
+		"fencing_topology n3: a b":                                     "a off n3",
+		"fencing_topology N3: b":                                       "b off 8",
+		"group g a meta target-role=stopped\nfencing_topology n3: a b": "b off 8",
 		"node n3 attributes 1: row=1 attributes 2: row=2\nfencing_topology attr:row=2 b a": "b off 8",
 	} {
 		p := &power{}
