@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"errors"
+	"iter"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -31,6 +32,13 @@ func (s *service) Receive() ([]netlink.Message, error) {
 	a := s.answers[:1]
 	s.answers = s.answers[1:]
 	return a, nil
+}
+
+func (s *service) ReceiveIter() iter.Seq2[netlink.Message, error] {
+	return func(yield func(netlink.Message, error) bool) {
+		answers, err := s.Receive()
+		yield(answers[0], err)
+	}
 }
 
 func (s *service) SendMessages(msgs []netlink.Message) error {
