@@ -351,21 +351,6 @@ func (m Model) proposeAction(k Key) (Model, []Effect) {
 	return m, []Effect{{Number: m.lastRequest, Command: append(slices.Clone(q.command), "--dry-run")}}
 }
 
-// descendants returns the IDs of a resource, its members and their instances.
-func (f *Snapshot) descendants(id string) []string {
-	names := []string{id}
-	for _, r := range f.Board.Resources {
-		if r.ID != id && !slices.Contains(names, r.In) {
-			continue
-		}
-		names = append(names, r.ID)
-		for _, i := range r.Instances {
-			names = append(names, i.ID)
-		}
-	}
-	return names
-}
-
 // onConfirmKey runs the command on "y", but only once the preview is shown. Any other key cancels.
 func (m Model) onConfirmKey(k Key) (Model, []Effect) {
 	q := m.confirmation
@@ -433,14 +418,4 @@ func (m Model) onAnswer(a Answer) Model {
 		}
 	}
 	return m
-}
-
-func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	if n >= 1000000 { // the score INFINITY
-		return "permanently"
-	}
-	return fmt.Sprint(n, " times")
 }
