@@ -3,11 +3,14 @@ package inquiry
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/control/planner"
+	"systole/crm/model"
 	"systole/crm/readiness"
+	"systole/crm/status"
 )
 
 // This file has the questions about a change.
@@ -43,12 +46,35 @@ var Effect = Question[struct{}, Actions]{"effect", func(_ context.Context, c Cas
 const maxRounds = 4
 
 func actionsUntilIdle(root *cib.Element, now time.Time) (all []Action) {
-	for _, round := range planner.Settle(root, now, maxRounds) {
+	rounds := planner.Settle(root, now, maxRounds)
+	for _, round := range rounds {
 		earlier := all
 		for _, c := range round.Plan.Plan.Changes {
 			if a := (Action{c.Verb, c.Subject, c.Detail, c.Reason, c.Blocked, c.Unplaced}); !slices.Contains(earlier, a) {
 				all = append(all, a)
 			}
+		}
+	}
+	return append(all, promotionsLeftToAgents(status.Unpack(rounds[len(rounds)-1].CIB, now))...)
+}
+
+// promotionsLeftToAgents returns an action for each clone that runs without any promotion score. An agent sets that only after its
+// start, so no plan can name the node.
+func promotionsLeftToAgents(s *status.Status) (all []Action) {
+	scored := map[string]bool{}
+	for i := range s.Nodes {
+		for name := range s.Nodes[i].Attributes {
+			if id, isScore := strings.CutPrefix(name, "master-"); isScore {
+				scored[status.BaseName(id)] = true
+			}
+		}
+	}
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		awaitsScore := r.Kind == model.Primitive && r.Promotable && len(r.Active) > 0 && r.Role != status.RolePromoted && !scored[r.BaseID]
+		a := Action{Action: "Promote", Resource: r.BaseID, Detail: "where its agent chooses; then what depends on it starts"}
+		if awaitsScore && !slices.Contains(all, a) {
+			all = append(all, a)
 		}
 	}
 	return all
