@@ -51,6 +51,11 @@ type Certificate struct {
 	NotBefore, NotAfter time.Time
 }
 
+// Covers reports whether a client that has asked for a name accepts the certificate's names.
+func (c *Certificate) Covers(name string) bool {
+	return (&x509.Certificate{DNSNames: c.Names}).VerifyHostname(name) == nil
+}
+
 const (
 	connectTimeout = 2 * time.Second
 	// greetingTimeout is how long to wait for a server that sends first, as those for mail, SSH and MySQL do.

@@ -31,8 +31,9 @@ var (
 
 func askPostgreSQL(ctx context.Context, port uint16) error {
 	// The query has no result if no other host may log in, which a login through the socket would not show.
-	const freeConnections = `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
-		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend')
+	const freeConnections = `SELECT least(current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'),
+		(SELECT count(*) FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> 0))
 		FROM pg_hba_file_rules WHERE type <> 'local' AND auth_method <> 'reject' AND address NOT IN ('127.0.0.1', '::1') LIMIT 1`
 	socket := fmt.Sprint(postgresSockets, "/.s.PGSQL.", port)
 	info, err := os.Stat(socket)
@@ -88,7 +89,7 @@ func requireRoom(ctx context.Context, connector driver.Connector, query string) 
 		return err
 	}
 	if free <= 0 {
-		return errors.New("it admits no new client, because max_connections is used up")
+		return errors.New("it admits no new client, because max_connections is used up, or each database has the connection limit 0")
 	}
 	return nil
 }

@@ -328,8 +328,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
 		Responders: pairNetwork{d.log, &d.networks, d.wire}.conflictingMACs, FullRunDir: d.fullRunDir,
-		HistoryFile: filepath.Join(d.conf.ClusterDir, "checks.json"),
-		Data:        data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		SilentGateways: new(vip.Gateways).AreSilent,
+		HistoryFile:    filepath.Join(d.conf.ClusterDir, "checks.json"),
+		Data:           data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &drillrunner.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		RecordEvent: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,

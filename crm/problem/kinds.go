@@ -85,7 +85,7 @@ var table = []Traits{
 	{Duplicate, Warning, "address in use", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"Another machine also answers for a virtual IP."},
 	{Certificate, Critical, "certificate", OfResources, AllowsDrill, AllowsMove, NoRisk,
-		"The certificate at a virtual IP has expired, or is not valid yet. If it only expires soon, this is a warning and allows a drill."},
+		"The certificate at a virtual IP has expired, is not valid yet, or is no longer for the site's name. If it only expires soon, this is a warning and allows a drill."},
 	{Undelivered, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,
 		"An alert cannot be delivered."},
 	{Failed, Warning, "has failed", OfResources, BarsDrill, AllowsMove, RiskRetried,

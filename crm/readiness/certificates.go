@@ -13,6 +13,8 @@ type Validity struct {
 	From, Till time.Time
 	// ClientsGetIt is true if it is known to be in use. Otherwise it may be that of a retired site, and is no outage.
 	ClientsGetIt bool
+	// OtherName is what it is for, if that is no longer the name that clients ask for.
+	OtherName string
 }
 
 // expiryNotice is how long before a certificate's end its owner is warned. certbot renews 30 days before.
@@ -36,6 +38,9 @@ func (a Address) JudgeCertificates(all []Validity, unnamed []Port, now time.Time
 		}
 		endsSoon := left < min(expiryNotice, v.Till.Sub(v.From)/5) // warn later about a short-lived certificate
 		switch {
+		case v.OtherName != "":
+			f.Confirmed, f.Remedy = true, "Install the right certificate on "+a.Node+". If that name is retired, remove it from the server's configuration."
+			return f.With(Faulty, subject+" has been replaced with one for "+v.OtherName)
 		case !v.IsValidAt(now) && v.ClientsGetIt:
 			f.Confirmed = true // waiting would not change it
 			return f.With(Faulty, fault)

@@ -321,7 +321,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
 		p.Remedy = strings.TrimSpace("Remove the address from that machine, and from its network configuration. " + f.Remedy)
 	case f.Check == Certificate:
-		p.Summary, p.Remedy = "A certificate of "+f.Resource+" needs to be renewed", "Renew it, reload the server on "+f.Node+`, and run "crm cluster copy" there.`
+		p.Summary, p.Remedy = "A certificate of "+f.Resource+" needs to be renewed", cmp.Or(f.Remedy, "Renew it, reload the server on "+f.Node+`, and run "crm cluster copy" there.`)
 		if f.Verdict == Faulty {
 			p.Severity, p.Summary = problem.Critical, "Clients reject the certificate of "+f.Resource
 		}

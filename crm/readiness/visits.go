@@ -111,7 +111,7 @@ func (a Address) onlyOpen(f Finding, reached string, visits []Visit) Finding {
 
 // Host has the facts about the machine with a virtual IP that no request from inside the cluster would show.
 type Host struct {
-	// LacksRoute is true if it has no default route, although some node with the address has had one.
+	// LacksRoute is true if it has no default route with a router that answers, although some node with the address has had one.
 	LacksRoute bool
 	// StandbyHasRoute is true if a standby has one now.
 	StandbyHasRoute bool
@@ -127,7 +127,7 @@ func (h Host) IsUnproven() bool { return (h.LacksRoute || h.ClosedPorts != "") &
 // JudgeHost adds the faults of the machine to a [Reachable] finding. Each is an outage until a real client is seen.
 func (a Address) JudgeHost(f Finding, h Host) Finding {
 	noRoute := Finding{Key: f.Key, Node: f.Node, Remedy: "Restore the default route on " + a.Node + "."}
-	const routeText = "%s has no default route, so clients in other networks get no answer"
+	const routeText = "%s has no default route that works, so clients in other networks get no answer"
 	switch {
 	case f.Verdict == Faulty:
 	case h.LacksRoute && !h.HasClients:

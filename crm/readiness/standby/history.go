@@ -22,7 +22,7 @@ import (
 // worked. Every node has a copy: the holder of an address hands its history to the standbys.
 
 // maxWorked bounds the requests that are remembered for one address. The oldest are forgotten.
-const maxWorked = 256
+const maxWorked = 512
 
 // addressHistory is what the cluster has learned about one virtual IP.
 type addressHistory struct {

@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"systole/agents/footprint"
@@ -14,9 +15,14 @@ import (
 // routeMakers are the agents that may add or remove a default route as part of a service.
 var routeMakers = []string{"Route", "notify", "script"}
 
-// lacksRoute reports whether this node has no default route, although some node has had one for the address.
-func (h *localAddress) lacksRoute() bool {
-	if footprint.HasDefaultRoute(h.Address.Address) {
+// hasRoute reports whether this node has a default route for an address, with a router that answers.
+func (c *Checker) hasRoute(ctx context.Context, address netip.Addr) bool {
+	return footprint.HasDefaultRoute(address) && (c.cfg.SilentGateways == nil || !c.cfg.SilentGateways(ctx, address))
+}
+
+// lacksRoute reports whether this node has no such route, although some node has had one for the address.
+func (h *localAddress) lacksRoute(ctx context.Context) bool {
+	if h.hasRoute(ctx, h.Address.Address) {
 		h.remember(func(past *addressHistory) { past.Routed = true })
 		return false
 	}
@@ -33,7 +39,7 @@ func (h *localAddress) inspectHost(ctx context.Context) {
 			delete(past.Closed, h.Node)
 		}
 	})
-	now := readiness.Host{LacksRoute: h.lacksRoute(), StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
+	now := readiness.Host{LacksRoute: h.lacksRoute(ctx), StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
 	if isSameFault := now.IsUnproven() && now.LacksRoute == h.host.LacksRoute; isSameFault {
 		now.HasClients = h.host.HasClients
 	}

@@ -9,6 +9,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,8 +32,10 @@ const shutdownTimeout = time.Second
 
 // Config is what a [Checker] needs of its node. All fields are required.
 type Config struct {
-	Node string
-	CIB  func() *cib.CIB
+	// SilentGateways reports whether no default router answers for an address's family. It may be nil.
+	SilentGateways func(context.Context, netip.Addr) bool
+	Node           string
+	CIB            func() *cib.CIB
 	// HistoryFile is where to keep what has worked before.
 	HistoryFile string
 	// CatchUp waits until CIB has the change that the user may just have made.

@@ -130,6 +130,8 @@ func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, po
 		switch c := result.Certificate; {
 		case c != nil && hasWorked && h.isEvidence(v.Request) && !validityOf(v.Request, c, h.Address.Address).IsValidAt(time.Now()):
 			o.Fault = "has a certificate that has expired or is not valid yet"
+		case v.hasLostName(c, past.Worked):
+			o.Fault = "has a certificate that is not for " + v.Name
 		case v.Protocol == client.Handshake:
 			continue
 		case worksNow(v.Request, result):

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"systole/agents/client"
-	"systole/agents/footprint"
 	"systole/crm/readiness"
 	"systole/crm/service/previous"
 	"systole/crm/view/lists"
@@ -41,6 +40,14 @@ type visit struct {
 	// viaProber is true if only another node can send it. own is true if it goes to this node's own address, as a real server.
 	viaProber, own bool
 	closed         bool // its port is, on this node
+}
+
+// nameMark is the entry in the history which says that the certificate has been for the site's name. Many never are.
+func (v *visit) nameMark() string { return v.url + " by name" }
+
+// hasLostName reports whether a certificate is not for the site, although an earlier one was.
+func (v *visit) hasLostName(c *client.Certificate, worked []string) bool {
+	return c != nil && !c.Covers(v.Name) && slices.Contains(worked, v.nameMark())
 }
 
 // planVisits updates the requests from the ports that are open, and keeps the results of those that remain.
@@ -119,6 +126,9 @@ func (h *localAddress) send(ctx context.Context, visits []*visit) error {
 			if !v.asked.IsZero() && worksNow(v.Request, v.Result) {
 				past.addWorked(v.url)
 			}
+			if v.Certificate != nil && v.Certificate.Covers(v.Name) {
+				past.addWorked(v.nameMark())
+			}
 		}
 	})
 	return errors.Join(errs...)
@@ -152,7 +162,11 @@ func (h *localAddress) withVisits() []readiness.Observation {
 		o.Monitored = isMonitored(h.Address, o.Port)
 		for _, v := range h.visits {
 			if v.Port == o.Number && !o.UDP && v.Protocol != client.Handshake && !v.asked.IsZero() {
-				o.Visits = append(o.Visits, readiness.Visit{URL: v.url, Named: v.Name != "", IsPage: v.IsPage(), Fault: v.Fault,
+				fault := v.Fault
+				if isDown && v.Busy { // a server that is busy with failing has not recovered
+					fault = "no answer in time"
+				}
+				o.Visits = append(o.Visits, readiness.Visit{URL: v.url, Named: v.Name != "", IsPage: v.IsPage(), Fault: fault,
 					HasWorked: slices.Contains(worked, v.url), Lasts: isDown || v.asked.Sub(v.failingSince) >= outageAfter})
 			}
 		}
@@ -171,6 +185,9 @@ func (h *localAddress) judgeCertificates() readiness.Finding {
 		case h.isEvidence(v.Request):
 			one := validityOf(v.Request, v.Certificate, h.Address.Address)
 			one.ClientsGetIt = v.declared || len(h.offer.Certificates) == 1 || slices.Contains(worked, v.url)
+			if v.hasLostName(v.Certificate, worked) {
+				one.OtherName = v.Certificate.Names[0]
+			}
 			offered = append(offered, one)
 		default:
 			unnamed = append(unnamed, readiness.Port{Number: v.Port})
@@ -235,7 +252,7 @@ func (c *Checker) try(ctx context.Context, req tryRequest) (got tryResponse, _ e
 		return got, err
 	}
 	if req.History != nil {
-		got.Routed = footprint.HasDefaultRoute(a.Address)
+		got.Routed = c.hasRoute(ctx, a.Address)
 		c.history.updateAddress(a.Resource, a.Address, func(own *addressHistory) {
 			worked := own.Worked // the holder may be a new machine, which knows less
 			*own = req.History.clone()

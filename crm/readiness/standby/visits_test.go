@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"systole/agents/client"
 	"systole/crm/readiness"
 	"systole/crm/readiness/usage"
 	"systole/resources/servers"
@@ -111,5 +112,16 @@ func TestOnlyTheHolderRetiresASite(t *testing.T) {
 	h.setSites("b", []usage.Site{shop, blog})
 	if h.setSites("b", []usage.Site{blog}); hasShop() {
 		t.Error("the site is still asked for after it was removed")
+	}
+}
+
+func TestCertificateMustKeepItsName(t *testing.T) {
+	v := visit{request: request{Request: client.Request{Name: "www.example.org"}}, url: "https://www.example.org/"}
+	right, wrong := &client.Certificate{Names: []string{"*.example.org"}}, &client.Certificate{Names: []string{"example.net"}}
+	if v.hasLostName(wrong, []string{v.url}) {
+		t.Error("a certificate that was never for the site has lost its name")
+	}
+	if matched := []string{v.url, v.nameMark()}; !v.hasLostName(wrong, matched) || v.hasLostName(right, matched) {
+		t.Error("only the certificate for another name must count")
 	}
 }

@@ -1,0 +1,64 @@
+package vip
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/netquery"
+)
+
+// This file tests whether this machine's default routes lead anywhere.
+
+const (
+	gatewayTimeout = time.Second
+	// gatewayResultLasts lets all addresses of a round of checks share one request.
+	gatewayResultLasts = 5 * time.Second
+)
+
+// Gateways remembers its last results. The zero value is ready, and safe for concurrent use.
+type Gateways struct {
+	mu     sync.Mutex
+	byIsV6 map[bool]gatewayResult
+}
+
+type gatewayResult struct {
+	areSilent bool
+	at        time.Time
+}
+
+// AreSilent reports whether there are default routers for an address's family, and none answers ARP or neighbour discovery.
+func (g *Gateways) AreSilent(ctx context.Context, address netip.Addr) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.byIsV6 == nil {
+		g.byIsV6 = map[bool]gatewayResult{}
+	}
+	if time.Since(g.byIsV6[address.Is6()].at) > gatewayResultLasts {
+		g.byIsV6[address.Is6()] = gatewayResult{gatewaysAreSilent(ctx, address), time.Now()}
+	}
+	return g.byIsV6[address.Is6()].areSilent
+}
+
+func gatewaysAreSilent(ctx context.Context, address netip.Addr) (silent bool) {
+	routes, _ := mainTable(netquery.FamilyOf(address)).Defaults() // on an error, there is none
+	for _, r := range routes {
+		for _, hop := range r.Hops() {
+			link, err := netlink.LinkByIndex(hop.Device)
+			if err != nil || !hop.Gateway.IsValid() {
+				return false
+			}
+			asking, cancel := context.WithTimeout(ctx, gatewayTimeout)
+			err = Resolve(asking, link.Attrs().Name, hop.Gateway.String())
+			cancel()
+			if silent = errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil; !silent {
+				return false
+			}
+		}
+	}
+	return silent
+}
