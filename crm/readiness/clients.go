@@ -126,7 +126,8 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	isOutage := func(o Observation) bool {
 		usedToWork := o.Answered || o.Visited
 		serverIsGone := (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
-		clientsNeedIt := o.Certainty == Declared || served == nil || likelyTheService(o)
+		isLostWebPort := (o.Number == 80 || o.Number == 443) && o.Local.Outcome == Refused // neither stands in for the other
+		clientsNeedIt := o.Certainty == Declared || served == nil || likelyTheService(o) || isLostWebPort
 		return (usedToWork || serverIsGone) && clientsNeedIt
 	}
 	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })

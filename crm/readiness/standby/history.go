@@ -35,6 +35,8 @@ type addressHistory struct {
 	Routed bool
 	// Closed has the finding about each standby whose firewall would turn the clients away.
 	Closed map[string]string
+	// UnservedSince is when clients were first found unserved, on whichever node; zero once they are served.
+	UnservedSince time.Time `json:",omitzero"`
 	// Moves are when the address was last sent away because its pages failed.
 	Moves []time.Time
 }
@@ -42,6 +44,24 @@ type addressHistory struct {
 func (h *addressHistory) addWorked(urls ...string) {
 	h.Worked = append(h.Worked, lists.Filter(urls, func(url string) bool { return !slices.Contains(h.Worked, url) })...)
 	h.Worked = h.Worked[max(0, len(h.Worked)-maxWorked):]
+}
+
+// noteResult records whether the clients are served now.
+func (h *addressHistory) noteResult(isServed bool) {
+	switch {
+	case isServed:
+		h.UnservedSince = time.Time{}
+	case h.unservedFor() == 0:
+		h.UnservedSince = time.Now()
+	}
+}
+
+// unservedFor returns how long the current outage has lasted. It ignores an old one, which may have ended with a stop on purpose.
+func (h addressHistory) unservedFor() time.Duration {
+	if lasted := time.Since(h.UnservedSince); lasted > 0 && lasted < calmPeriod {
+		return lasted
+	}
+	return 0
 }
 
 // setSites records the sites of the holder. One that has left its configuration is retired, so it is forgotten for all nodes. One that

@@ -157,6 +157,7 @@ func (h *localAddress) withVisits() []readiness.Observation {
 	seen, worked := slices.Clone(h.seen), h.recall().Worked
 	// An outage that is open has had its two failures, perhaps before the daemon was reloaded.
 	isDown := h.results.get(h.id(readiness.Reachable, "")).isOutage()
+	hasLasted := isDown || h.recall().unservedFor() >= warmUp
 	for i := range seen {
 		o := &seen[i]
 		o.Monitored = isMonitored(h.Address, o.Port)
@@ -167,11 +168,15 @@ func (h *localAddress) withVisits() []readiness.Observation {
 					fault = "no answer in time"
 				}
 				o.Visits = append(o.Visits, readiness.Visit{URL: v.url, Named: v.Name != "", IsPage: v.IsPage(), Fault: fault,
-					HasWorked: slices.Contains(worked, v.url), Lasts: isDown || v.asked.Sub(v.failingSince) >= outageAfter})
+					HasWorked: slices.Contains(worked, v.url), Lasts: hasLasted || v.asked.Sub(v.failingSince) >= outageAfter})
 			}
 		}
 	}
 	return seen
+}
+
+func (h *localAddress) hasFailingVisit() bool {
+	return slices.ContainsFunc(h.withVisits(), func(o readiness.Observation) bool { return slices.ContainsFunc(o.Visits, readiness.Visit.Fails) })
 }
 
 // judgeCertificates judges those that the requests have got, and those that the configuration names.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"systole/agents/client"
 	"systole/crm/readiness"
@@ -124,4 +126,25 @@ func TestCertificateMustKeepItsName(t *testing.T) {
 	if matched := []string{v.url, v.nameMark()}; !v.hasLostName(wrong, matched) || v.hasLostName(right, matched) {
 		t.Error("only the certificate for another name must count")
 	}
+}
+
+func TestOutageOutlastsARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h addressHistory
+		for range 3 {
+			h.noteResult(false)
+			time.Sleep(warmUp / 2)
+		}
+		if got := h.unservedFor(); got != warmUp*3/2 {
+			t.Errorf("unserved for %v", got)
+		}
+		if time.Sleep(calmPeriod); h.unservedFor() != 0 {
+			t.Error("an old outage denies a start its warm-up")
+		}
+		h.noteResult(false)
+		time.Sleep(warmUp)
+		if h.noteResult(true); h.unservedFor() != 0 {
+			t.Error("the outage goes on although clients are served")
+		}
+	})
 }

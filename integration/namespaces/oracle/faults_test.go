@@ -97,7 +97,7 @@ var faults = map[string][]fault{
 		{"is frozen", databases, onActive, "systemctl kill " + postgres + " --signal STOP", "systemctl kill " + postgres + " --signal CONT"},
 		{"has no connection left", databases, onActive, useUpConnections, "kill -- -$(cat /run/hog.pid)"},
 		{"admits no host", databases, onActive, editDatabase("pg_hba.conf", "s/^host all shop/#&/") + "systemctl reload " + postgres, repairDatabase},
-		{"listens on loopback", databases, onActive, editDatabase("postgresql.conf", "s/^listen_addresses/#&/") + "systemctl restart " + postgres, repairDatabase},
+		{"listens on loopback", databases, onActive, editDatabase("postgresql.conf", "s/^listen_addresses/#&/") + "systemctl --no-block restart " + postgres, repairDatabase},
 		{"is not installed", databases, anywhere, "mv /usr/bin/pg_ctlcluster /usr/bin/removed", "mv /usr/bin/removed /usr/bin/pg_ctlcluster"},
 	},
 	"listen address": {
@@ -113,7 +113,7 @@ var faults = map[string][]fault{
 		{"is frozen", webSites, anywhere, signalNginx + "STOP || true", signalNginx + "CONT"},
 		{"is masked", webSites, anywhere, "systemctl mask --now nginx", "systemctl unmask nginx"},
 		{"is not installed", webSites, anywhere, "mv /usr/sbin/nginx /usr/sbin/removed", "mv /usr/sbin/removed /usr/sbin/nginx"},
-		{"has no account", webSites, anywhere, "sed -i /^www-data:/d /etc/passwd", restore},
+		{"has no account", webSites, anywhere, "sed -i /^www-data:/d /etc/passwd", restore + restartApp},
 		{"is killed", lvsSites, anyServer, killServer, restartServer},
 		{"is frozen", lvsSites, anyServer, "kill -STOP -$(cat /run/nginx.pid)", restartServer},
 	},
