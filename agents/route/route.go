@@ -243,7 +243,7 @@ func (r route) competesWith(have netquery.Route) bool {
 	return have.Type == unix.RTN_UNICAST && (r.metric == 0 || have.Metric == r.metric)
 }
 
-// start adds the route, unless it is there. It never replaces a conflicting one.
+// start adds the route, unless it is there. It goes in front of a route with the same destination and metric, which stays.
 func (r route) start() error {
 	n, err := r.toNetlink()
 	if err != nil {
@@ -256,14 +256,10 @@ func (r route) start() error {
 	if mine, err := r.find(); err != nil || mine != nil {
 		return err
 	}
-	err = netlink.RouteAdd(&n)
-	if errors.Is(err, unix.EEXIST) {
-		others, _ := table.To(r.to) // on an error, the kernel's message is used
-		if i := slices.IndexFunc(others, r.competesWith); i >= 0 {
-			return fmt.Errorf("%v: a conflicting route exists: %v; remove that route", r, describe(others[i]))
-		}
-	}
+	err = r.prepend(n)
 	switch {
+	case errors.Is(err, unix.EEXIST):
+		return fmt.Errorf("%v: another route to that destination has the same metric; set a lower one", r)
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
 		return ocferr.Errorf(resources.ErrInstalled, "%v: the gateway is not reachable through any device that is up", r)
 	case err != nil:
@@ -272,13 +268,20 @@ func (r route) start() error {
 	return nil
 }
 
-// describe turns a route of the kernel into one that can be named in a message.
-func describe(have netquery.Route) route {
-	r := route{to: have.To, gateway: have.Gateway, source: have.Source}
-	if link, err := netlink.LinkByIndex(have.Device); err == nil {
-		r.device = link.Attrs().Name
+// usualMetric6 is what the kernel gives an IPv6 route that names no metric.
+const usualMetric6 = 1024
+
+func (r route) prepend(n netlink.Route) error {
+	if r.to.Addr().Is4() {
+		return netlink.RouteAddEcmp(&n) // despite its name, this is "ip route prepend"
 	}
-	return r
+	// IPv6 would merge two routes of one metric into one with two next hops, so only a lower metric can go in front.
+	err := netlink.RouteAdd(&n)
+	if errors.Is(err, unix.EEXIST) && r.metric == 0 {
+		n.Priority = usualMetric6 - 1
+		return netlink.RouteAdd(&n)
+	}
+	return err
 }
 
 // stop removes every route that matches the parameters. If no metric is configured, there may be several.

@@ -1,6 +1,8 @@
 package route
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -116,9 +118,7 @@ func TestRoute(t *testing.T) {
 	w.must(resources.OK, resources.ActionStart)
 	other := world{t, Route{}, map[string]string{"destination": "198.51.100.0/24", "gateway": "192.0.2.8"}}
 	other.must(resources.NotRunning, resources.ActionMonitor)
-	if reason := other.must(resources.ErrGeneric, resources.ActionStart); !strings.Contains(reason, "192.0.2.9") {
-		t.Errorf("the route in the way is not named: %s", reason)
-	}
+	other.must(resources.OK, resources.ActionStart)
 	other.must(resources.OK, resources.ActionStop)
 	w.must(resources.OK, resources.ActionMonitor) // a stop leaves what is another's
 
@@ -185,4 +185,38 @@ func TestSource(t *testing.T) {
 	absent.must(resources.NotRunning, resources.ActionMonitor)
 	absent.must(resources.OK, resources.ActionStop)
 	absent.must(resources.ErrInstalled, resources.ActionStart)
+}
+
+func TestRouteOverridesTheMachinesOwn(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	wire := nstest.NewWire(t)
+	nstest.IP(t, "address add 192.0.2.100/24 dev "+wire.Near+"\naddress add 2001:db8::100/64 nodad dev "+wire.Near+
+		"\nroute add default via 192.0.2.9\nroute add default via 2001:db8::9")
+	wayTo := func(host string) string {
+		ways, err := netlink.RouteGet(net.ParseIP(host))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(ways[0].Gw, " from ", ways[0].Src)
+	}
+	for _, c := range []struct{ host, gateway, source string }{
+		{"203.0.113.5", "192.0.2.9", "192.0.2.100"},
+		{"203.0.113.5", "192.0.2.8", ""},
+		{"2001:db8:7::5", "2001:db8::9", "2001:db8::1"},
+		{"2001:db8:7::5", "2001:db8::8", ""},
+	} {
+		before := wayTo(c.host)
+		w := world{t, Route{}, map[string]string{"destination": "default", "gateway": c.gateway, "source": c.source}}
+		w.must(resources.OK, resources.ActionStart)
+		if got := wayTo(c.host); !strings.HasPrefix(got, c.gateway+" from "+c.source) {
+			t.Errorf("%v: packets go through %s", c, got)
+		}
+		w.must(resources.OK, resources.ActionStop)
+		w.life()
+		if got := wayTo(c.host); got != before {
+			t.Errorf("%v: after the stop, packets go through %s instead of %s", c, got, before)
+		}
+	}
 }
