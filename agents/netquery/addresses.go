@@ -1,6 +1,7 @@
 package netquery
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -32,6 +33,9 @@ func (a Address) Prefix() netip.Prefix {
 
 // Delete removes the address from its device.
 func (a Address) Delete() error {
+	if mayHaveSecondaries := a.IP.Is4() && a.Bits < 32 && a.Flags&unix.IFA_F_SECONDARY == 0; mayHaveSecondaries {
+		_ = promoteSecondaries(a.Device) // the address must go in any case
+	}
 	far := a.IP
 	if a.Peer.IsValid() {
 		far = a.Peer
@@ -40,6 +44,18 @@ func (a Address) Delete() error {
 	header[1] = uint8(a.Bits)
 	request := get(unix.RTM_DELADDR, header,
 		nlsock.Attribute(unix.IFA_LOCAL, a.IP.AsSlice()), nlsock.Attribute(unix.IFA_ADDRESS, far.AsSlice()))
+	request.Flags = unix.NLM_F_ACK
+	return request.Each(func([]byte) bool { return true })
+}
+
+// promoteSecondaries sets the device's promote_secondaries. Without it, a subnet's first address takes all later ones with it.
+func promoteSecondaries(device int) error {
+	const setting = 20 // IPV4_DEVCONF_PROMOTE_SECONDARIES
+	header := make([]byte, unix.SizeofIfInfomsg)
+	binary.NativeEndian.PutUint32(header[4:], uint32(device))
+	on := nlsock.Attribute(setting, binary.NativeEndian.AppendUint32(nil, 1))
+	ipv4 := nlsock.Attribute(unix.AF_INET, nlsock.Attribute(unix.IFLA_INET_CONF, on))
+	request := get(unix.RTM_SETLINK, header, nlsock.Attribute(unix.IFLA_AF_SPEC, ipv4))
 	request.Flags = unix.NLM_F_ACK
 	return request.Each(func([]byte) bool { return true })
 }

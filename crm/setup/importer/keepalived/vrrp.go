@@ -157,7 +157,7 @@ func instanceKeywords(i *instance) keywords {
 	k["accept"] = noteNeedless("with Systole, the active node always accepts packets for its virtual addresses")
 	k["no_accept"] = noteUnsupported(acceptNote)
 	k["strict_mode"] = strictMode
-	k.alias(noteNeedless("Systole adds each virtual address as specified, whether or not its subnet has a primary address"), "promote_secondaries")
+	k.alias(noteNeedless("Systole sets this itself before it removes an address"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
 	return k.with(tracking(i))
 }
