@@ -160,7 +160,7 @@ func TestFormerDirectorAwaitsItsSuccessor(t *testing.T) {
 		if ip.Is4() {
 			announcement = frame.Gratuitous(frame.Request, r.w.FarHW, ip).Marshal()
 		} else {
-			announcement = frame.Unsolicited(r.w.FarHW, ip).Marshal()
+			announcement = frame.Unsolicited(r.w.FarHW, ip, false).Marshal()
 		}
 		if err := far.Send(announcement); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,7 @@ var Metadata = resources.Metadata{
 		{Name: "arp_count_refresh", Type: resources.ParamInteger, Default: "0", Short: "Announcements in each monitor",
 			Long: "How many announcements each recurring monitor sends."},
 		{Name: "announce_refresh", Type: resources.ParamTime, Default: "60s", Short: "Time between periodic announcements",
-			Long: "While the address is on this node, the agent announces it again at this interval, in case a neighbour or switch missed the first announcements. A value of 0 disables these periodic announcements."},
+			Long: "A neighbour or switch may miss the first announcements, so the agent goes on at doubling intervals, up to this one. It begins again when the device changes its MAC address, its carrier or its active port. A value of 0 disables these periodic announcements."},
 		{Name: "arp_bg", Type: resources.ParamBoolean, Default: "true", Short: "Announce in the background",
 			Long: "If false, the start operation does not complete until the last announcement has been sent."},
 		{Name: "duplicate_check", Type: resources.ParamString, Default: "refuse", Short: "What to do when the address is in use",

@@ -32,7 +32,7 @@ func answerAs(t *testing.T, w *nstest.Wire, mac net.HardwareAddr, unicastToo boo
 				_ = s.Send(frame.ARP{Dest: a.Source, Source: mac, Op: frame.Reply, SenderHW: mac, Sender: a.Target, TargetHW: a.Source, Target: a.Sender}.Marshal())
 			}
 			if n, err := frame.ParseNeighbour(b); err == nil && n.IsProbe() {
-				_ = s.Send(frame.Unsolicited(mac, n.Target).Marshal())
+				_ = s.Send(frame.Unsolicited(mac, n.Target, false).Marshal())
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/frame"
+	"systole/agents/internal/links"
 )
 
 // This file sends and receives ARP and neighbour discovery: the probes for duplicates, and the announcements.
@@ -126,7 +127,7 @@ func (c config) claimant(b []byte, p attachPoint, scope conflictScope) string {
 // announce sends one announcement. For IPv4 it is both a request and a reply, because some hosts heed only one of them.
 func (c config) announce(s *socket, p attachPoint) error {
 	if c.ip.Is6() {
-		return s.send(frame.Unsolicited(p.hw(), c.ip).Marshal())
+		return s.send(frame.Unsolicited(p.hw(), c.ip, links.Forwards6(p.link)).Marshal())
 	}
 	return errors.Join(
 		s.send(frame.Gratuitous(frame.Request, p.hw(), c.ip).Marshal()),

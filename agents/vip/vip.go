@@ -185,54 +185,6 @@ func (a *Agent) protect(ctx context.Context, c config, p attachPoint) error {
 
 func (a *Agent) leased() bool { return a.cfg.Lease == nil || a.cfg.Lease.Remaining() > 0 }
 
-// startAnnouncing sends the first announcement at once. The rest of arp_count are sent before it returns if the agent is a
-// stand-alone script or arp_bg is off, and otherwise in the background. The periodic refresh always runs in the background.
-func (a *Agent) startAnnouncing(ctx context.Context, c config, p attachPoint) {
-	if !p.ethernet() || c.count <= 0 {
-		return
-	}
-	a.announceNow(c, p)
-	if a.cfg.Alone {
-		c.interval, c.refresh = min(c.interval, standaloneInterval), 0
-	}
-	if a.cfg.Alone || !c.background {
-		burst := c
-		burst.refresh = 0
-		burst.repeat(ctx, a.cfg.Log, p, c.count-1, a.stillOwned(c, p))
-	}
-	if !a.cfg.Alone {
-		count := c.count - 1
-		if !c.background {
-			count = 0
-		}
-		a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, count, a.stillOwned(c, p)) })
-	}
-}
-
-// standaloneInterval keeps a stand-alone start short.
-const standaloneInterval = 20 * time.Millisecond
-
-func (a *Agent) announceNow(c config, p attachPoint) {
-	s, err := openSocket(p, 0)
-	if err == nil {
-		defer func() { go s.close() }()
-		if a.leased() {
-			err = c.announce(s, p)
-		}
-	}
-	if err != nil {
-		a.cfg.Log.Warn("announcement not sent", "vip", c.ip, "dev", p.device(), "err", err)
-	}
-}
-
-// stillOwned returns a test for whether this node still has the address on that device, and its lease.
-func (a *Agent) stillOwned(c config, p attachPoint) func() bool {
-	return func() bool {
-		now, there, err := c.locate()
-		return err == nil && there && now.index() == p.index() && a.leased()
-	}
-}
-
 // stop ends the announcements, drains the connections, removes the address, and then releases it from the guard.
 func (a *Agent) stop(ctx context.Context, c config) error {
 	a.announcing.end(c.scoped())
@@ -340,8 +292,8 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		for range c.monitorCount {
 			a.announceNow(c, p)
 		}
-		if c.refresh > 0 && !a.announcing.active(c.scoped()) && a.leased() { // adopted from an earlier daemon
-			a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, 0, a.stillOwned(c, p)) })
+		if c.count > 0 && c.refresh > 0 && !a.announcing.active(c.scoped()) && a.leased() { // adopted from an earlier daemon
+			a.announcing.start(c.scoped(), func(ctx context.Context) { a.keepAnnouncing(ctx, c, p, longAgo) })
 		}
 	}
 	return resources.Result{}

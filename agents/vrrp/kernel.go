@@ -3,7 +3,6 @@ package vrrp
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -119,15 +118,16 @@ func (s snapshot) announce() {
 		if len(hw) != ethernetSize {
 			continue
 		}
-		_ = unix.Sendto(fd, announcement(hw, h.IP), 0, &unix.SockaddrLinklayer{Ifindex: h.Link.Attrs().Index})
+		_ = unix.Sendto(fd, announcement(h.Link, h.IP), 0, &unix.SockaddrLinklayer{Ifindex: h.Link.Attrs().Index})
 	}
 }
 
 const ethernetSize = 6
 
-func announcement(hw net.HardwareAddr, ip netip.Addr) []byte {
+func announcement(link netlink.Link, ip netip.Addr) []byte {
+	hw := link.Attrs().HardwareAddr
 	if ip.Is6() {
-		return frame.Unsolicited(hw, ip).Marshal()
+		return frame.Unsolicited(hw, ip, links.Forwards6(link)).Marshal()
 	}
 	return frame.Gratuitous(frame.Request, hw, ip).Marshal()
 }

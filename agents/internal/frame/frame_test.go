@@ -35,7 +35,7 @@ func TestUnsolicitedBytes(t *testing.T) {
 		"20010db8000000000000000000000100", "ff020000000000000000000000000001",
 		"88", "00", "XXXX", "20000000", "20010db8000000000000000000000100", "0201", "020000000001",
 	}, "")
-	b := Unsolicited(hw, ip6).Marshal()
+	b := Unsolicited(hw, ip6, false).Marshal()
 	got := hex.EncodeToString(b)
 	want = strings.Replace(want, "XXXX", got[2*56:2*58], 1) // the checksum: see below
 	if got != want {
@@ -56,7 +56,7 @@ func TestRoundTripAndClaims(t *testing.T) {
 			t.Errorf("claims of %+v", got)
 		}
 	}
-	for _, n := range []Neighbour{Unsolicited(hw, ip6), DuplicateProbe(hw, ip6)} {
+	for _, n := range []Neighbour{Unsolicited(hw, ip6, false), DuplicateProbe(hw, ip6)} {
 		got, err := ParseNeighbour(n.Marshal())
 		if err != nil || !reflect.DeepEqual(got, n) {
 			t.Errorf("got %+v, %v\nwant %+v", got, err, n)
@@ -85,7 +85,7 @@ func FuzzARP(f *testing.F) {
 }
 
 func FuzzNeighbour(f *testing.F) {
-	f.Add(Unsolicited(hw, ip6).Marshal())
+	f.Add(Unsolicited(hw, ip6, false).Marshal())
 	f.Add(DuplicateProbe(hw, ip6).Marshal())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, err := ParseNeighbour(b)

@@ -34,11 +34,16 @@ type Neighbour struct {
 	Link         net.HardwareAddr // the link-layer option; nil for none
 }
 
-// Unsolicited announces to all nodes that ip is at hw, and overrides what they knew.
-func Unsolicited(hw net.HardwareAddr, ip netip.Addr) Neighbour {
+// Unsolicited announces to all nodes that ip is at hw, and overrides what they knew. Unless isRouter is true, hosts also drop
+// their default routes through ip.
+func Unsolicited(hw net.HardwareAddr, ip netip.Addr, isRouter bool) Neighbour {
+	flags := byte(FlagOverride)
+	if isRouter {
+		flags |= FlagRouter
+	}
 	return Neighbour{
 		Dest: multicast(allNodes), Source: hw, From: ip, To: allNodes,
-		Advertise: true, Flags: FlagOverride, Target: ip, Link: hw,
+		Advertise: true, Flags: flags, Target: ip, Link: hw,
 	}
 }
 

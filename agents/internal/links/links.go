@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"strings"
 	"syscall"
 
@@ -73,6 +74,12 @@ func Carrier(link netlink.Link) error {
 		return err
 	}
 	return Unusable("device %s has no link (carrier)", link.Attrs().Name)
+}
+
+// Forwards6 reports whether the machine acts as an IPv6 router on a device.
+func Forwards6(link netlink.Link) bool {
+	value, _ := os.ReadFile("/proc/sys/net/ipv6/conf/" + link.Attrs().Name + "/forwarding") // missing without IPv6
+	return len(value) > 0 && value[0] != '0'
 }
 
 // The announcements that [Await] can listen to.
