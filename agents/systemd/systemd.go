@@ -40,6 +40,8 @@ type Bus interface {
 
 // Config is what the package needs of the node.
 type Config struct {
+	// Readings lets frequent monitors share a reading of their unit. If it is nil, each reads the unit.
+	Readings *Readings
 	// Dial connects to systemd; nil is the system's own.
 	Dial func(context.Context) (Bus, error)
 	// RunDir is for drop-ins; default /run/systemd/system.
@@ -147,6 +149,9 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return resources.Result{Status: resources.StatusNotConnected, Code: resources.ErrGeneric, Reason: err.Error()}
 	}
 	defer bus.Close()
+	if op.Interval == 0 {
+		defer a.cfg.Readings.forget(a.unit)
+	}
 	switch op.Action {
 	case resources.ActionStart:
 		a.upgrade().remove()
@@ -326,13 +331,16 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 // running unit, and err means that the state could not be determined.
 func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State, checkErr, err error) {
 	for range polls(ctx) {
-		st, err = a.settled(ctx, bus, op)
+		st, err = a.recentState(ctx, bus, op)
 		if err != nil || st.phase() != running {
 			return st, nil, err
 		}
 		checkErr = a.checkAlive(ctx, bus, st)
 		if checkErr == nil {
 			checkErr = a.checkServer(ctx, bus, op, st)
+		}
+		if checkErr != nil {
+			a.cfg.Readings.forget(a.unit)
 		}
 		if !errors.Is(checkErr, errChanged) {
 			return st, checkErr, nil

@@ -11,10 +11,13 @@ import (
 
 // This file sets the socket options by which the kernel notices dead peers.
 
+// keepAliveAfter is long, because a pair has two dozen idle connections, and no failover waits for one of them to end.
+const keepAliveAfter = 15 * time.Second
+
 // keepAlive notices that a peer has died while the connection was idle. The kernel counts in whole seconds.
 func keepAlive(deadPeer time.Duration) net.KeepAliveConfig {
 	every := max(deadPeer/3, time.Second)
-	return net.KeepAliveConfig{Enable: true, Idle: every, Interval: every, Count: 3}
+	return net.KeepAliveConfig{Enable: true, Idle: max(every, keepAliveAfter), Interval: every, Count: 3}
 }
 
 // userTimeout notices that a peer has died while data was on the way. Without it the kernel
