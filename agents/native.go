@@ -21,7 +21,6 @@ import (
 	"systole/agents/mysql"
 	"systole/agents/nfs"
 	"systole/agents/nginx"
-	"systole/agents/ocf"
 	"systole/agents/phpfpm"
 	"systole/agents/realserver"
 	"systole/agents/relay"
@@ -39,10 +38,12 @@ import (
 func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 	tmp := cfg.tmp()
 	cluster := cibClient{cfg}
-	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log, Hide: cfg.Hide}
+	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log, Hide: cfg.Hide, Silences: cfg.Silences}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
-	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
-	addresses.LinkPatience = cfg.LinkPatience
+	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Claim: claim(tmp), IsProxy: cfg.IsProxy}
+	addresses.LinkPatience, addresses.Silences = cfg.LinkPatience, cfg.Silences
+	addresses.Waiting = cfg.waiting
+	addresses.Leaving = func(ctx context.Context, ip netip.Addr) func() { return ipvs.Drain(ctx, tmp, ip) }
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	mirrors.Attributes, mirrors.Attribute = cluster.Transient, cluster.SetLater
@@ -146,11 +147,6 @@ func directorConfig(cfg Config) ipvs.Config {
 		Dir: c.RscTmp, Score: cibClient{cfg}.ScoreLater, Tell: alertCommand,
 		Feed: []string{crm, "lvs", "feed"}, FeedEnv: append([]string{"PATH=" + sbin + ":/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}, c.Env...),
 	}
-}
-
-// quiesce returns the function that notifies this machine's IPVS load balancers before an address moves to another node.
-func quiesce(c ocf.Config) func(context.Context, netip.Addr) {
-	return func(ctx context.Context, a netip.Addr) { ipvs.HandOver(ctx, c.RscTmp, a) }
 }
 
 // claim returns the function that makes this node VRRP master for an address, if it runs VRRP for it.

@@ -23,7 +23,9 @@ import (
 	"systole/agents/mysql"
 	"systole/agents/ocf"
 	"systole/agents/process"
+	"systole/agents/silence"
 	"systole/agents/systemd"
+	"systole/agents/vip"
 	"systole/resources"
 )
 
@@ -45,6 +47,8 @@ type Config struct {
 	DataLease resources.Lease
 	// LinkPatience returns how long an active address's link may be down before its monitor fails. Nil means 0.
 	LinkPatience func(resource string) time.Duration
+	// Silences are the devices on which the cluster hears nobody. Nil means none.
+	Silences *silence.List
 	// Manages reports whether the cluster may change an instance on this node. Only then do monitors put back addresses and routes
 	// that another program has removed. Nil means that they never do.
 	Manages func(instance string) bool
@@ -76,7 +80,8 @@ type Config struct {
 	// Hide takes an operation's secrets out of a text for the log. It may be nil.
 	Hide func(op resources.Op, text string) string
 
-	alone bool // this process ends with the operation (see Main)
+	waiting *vip.Waiting
+	alone   bool // this process ends with the operation (see Main)
 }
 
 // Registry finds agents. It is safe for concurrent use; programs installed
@@ -97,6 +102,8 @@ func New(cfg Config) *Registry {
 	if cfg.Systemd.Copies == nil {
 		cfg.Systemd.Copies = clonePeers{cibClient{cfg}}
 	}
+	cfg.Systemd.Readings, cfg.waiting = &systemd.Readings{}, &vip.Waiting{}
+	cfg.Silences = cmp.Or(cfg.Silences, &silence.List{})
 	waits := newDeviceWaits(cfg)
 	return &Registry{cfg: cfg, natives: natives(cfg, waits), waits: waits, fences: map[string]*fence.Agent{}}
 }

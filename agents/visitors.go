@@ -17,12 +17,17 @@ import (
 // Obey returns when the order has been carried out, or when its time is up.
 func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.execute(ctx, o) }
 
+// HasWaitingVisitors reports whether this node still has to pass visitors on to the next owner of an address.
+func (r *Registry) HasWaitingVisitors() bool { return r.cfg.waiting.HasVisitors() }
+
 func (cfg Config) execute(ctx context.Context, o entrance.Order) error {
 	d := drain.Drain{Addr: o.Address, Log: cfg.Log, Urgent: func() bool { return false }}
 	switch o.Step {
 	case entrance.Hold:
+		cfg.waiting.Collect(o.Address)
 		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Hold, Address: o.Address})
 	case entrance.Admit:
+		cfg.waiting.Discard(o.Address)
 		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Admit, Address: o.Address})
 	case entrance.Finish:
 		d.Await(ctx, drain.Until(time.Now().Add(o.Within)))

@@ -11,8 +11,10 @@ import (
 	"syscall"
 	"time"
 
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
+	"systole/agents/ipvs/table"
 )
 
 // ChildName is the value of the environment variable SYSTOLE_CHILD that makes agents.RunChild call [Child].
@@ -51,7 +53,8 @@ func child(log *slog.Logger) error {
 	defer handle.Close()
 	path := control.Record(dir, resource)
 	k := newReconciler(resource, path, handle, log.With("rsc", resource))
-	k.synced, k.connections = kernel.CountSynced, kernel.Connections
+	k.connections = kernel.Forwarded
+	k.openSync = func(d table.Daemon) (syncGroup, error) { return connsync.Open(d) }
 	r, err := readRecord(path)
 	if err != nil {
 		return err

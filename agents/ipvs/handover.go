@@ -1,53 +1,93 @@
 package ipvs
 
 import (
-	"context"
-	"net/netip"
+	"errors"
 	"slices"
-	"time"
 
 	"systole/agents/ipvs/control"
-	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
-	"systole/resources"
 )
 
-const (
-	// syncLag is how long it may take until the standby director learns of a new connection. The kernel sends a partly filled
-	// sync message once it is 2 s old, checks that once a second, and discards the message if the sync daemon stops.
-	syncLag = 3200 * time.Millisecond
-	// handOverPoll is well below [quiesceTime], because each poll must renew the refusal of new connections.
-	handOverPoll = 50 * time.Millisecond
-)
+// This file sends the whole connection table to the other directors: at a demotion, and when a standby has started. The kernel's
+// sync daemon does not suffice. It is up to 3 s late, omits handshakes, and never repeats a quiet connection.
 
-// HandOver makes this machine's directors (load balancers) refuse new connections before a virtual IP moves away. During a
-// planned stop, it then waits until the newest connections have ended or been synced to the standby, which would otherwise reset
-// them.
-func HandOver(ctx context.Context, dir string, address netip.Addr) {
-	held := control.QuiesceAll(ctx, dir, address)
-	planned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
-	if held || !planned() || len(control.Resources(dir)) == 0 {
+// syncGroup is the part of connsync.Socket that the reconciler uses. Tests replace it.
+type syncGroup interface {
+	SendTable([]table.Connection, []table.Entry) error
+	RequestTable()
+	OnRequest(func())
+	Close() error
+}
+
+// joinedGroup is the multicast group of a sync daemon. The zero value is none.
+type joinedGroup struct {
+	syncGroup
+	daemon table.Daemon
+}
+
+// exchangeTables keeps the director in its sync daemon's group, and has a standby that has just started ask for the connections.
+// An error here fails nothing, because the director forwards anyway.
+func (k *reconciler) exchangeTables() {
+	running, _ := k.kernel.Daemons() // syncDaemons has reported an error
+	if k.setup.Sync == nil || len(running) == 0 {
+		k.leaveGroup()
 		return
 	}
-	k, err := kernel.Open()
-	if err != nil {
-		return // it forwards nothing
+	daemon := running[0] // as the kernel has it, with the default group and port
+	daemon.State = 0
+	if k.joined.daemon != daemon || k.missesTable { // the interface may have been made anew
+		k.leaveGroup()
+		k.joinGroup(daemon)
 	}
-	defer k.Close()
-	timeouts, err := k.Timeouts()
+	if k.missesTable && k.joined.syncGroup != nil {
+		k.group.Go(k.joined.RequestTable)
+	}
+	k.missesTable = false
+}
+
+func (k *reconciler) joinGroup(daemon table.Daemon) {
+	k.joined.daemon = daemon
+	group, err := k.openSync(daemon)
 	if err != nil {
+		k.events.add("a planned move may reset connections: " + err.Error())
 		return
 	}
-	for end := time.Now().Add(syncLag); time.Now().Before(end) && planned(); time.Sleep(handOverPoll) {
-		all, _ := kernel.Connections() // without the table there is nothing to wait for
-		if !slices.ContainsFunc(all, func(c table.Connection) bool { return mayBeNew(c, address, timeouts.TCP) }) {
-			return
-		}
-		control.QuiesceAll(ctx, dir, address) // keep refusing new connections
+	k.joined.syncGroup = group
+	k.group.Go(func() {
+		group.OnRequest(func() {
+			select {
+			case k.tableWanted <- struct{}{}:
+			default:
+			}
+		})
+	})
+}
+
+func (k *reconciler) leaveGroup() {
+	if k.joined.syncGroup != nil {
+		k.joined.Close()
+	}
+	k.joined = joinedGroup{}
+}
+
+func (k *reconciler) answerStandby() {
+	if k.record.Role == control.Active {
+		k.group.Go(k.prepareTable())
 	}
 }
 
-// mayBeNew reports whether a connection may be younger than syncLag. The kernel shows no age, so its last packet counts.
-func mayBeNew(c table.Connection, address netip.Addr, timeout time.Duration) bool {
-	return c.Virtual.Addr() == address && c.State == "ESTABLISHED" && timeout-c.Expires < syncLag+time.Second
+// prepareTable returns a function that sends the connections of this director's services. It may run in another goroutine.
+func (k *reconciler) prepareTable() (send func()) {
+	group := k.joined.syncGroup
+	if group == nil {
+		return func() {}
+	}
+	services, servicesErr := k.kernel.Services()
+	services = slices.DeleteFunc(services, func(e table.Entry) bool { return !slices.Contains(k.record.Owned, e.Key) })
+	return func() {
+		all, err := k.connections()
+		if err := errors.Join(servicesErr, err, group.SendTable(all, services)); err != nil {
+			k.events.add("the connections could not be sent to the other director: " + err.Error())
+		}
+	}
 }

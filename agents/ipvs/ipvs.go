@@ -22,12 +22,10 @@ import (
 	"systole/resources"
 )
 
-// These are the promotion scores. A standby is warm once it has a copy of the active director's connections. A location
-// preference below the difference between cold and warm takes effect only then.
+// These are the promotion scores.
 const (
-	scoreCold     = 1
-	scoreWarm     = 100
-	scorePromoted = 105 // or a warm standby on a node earlier in the alphabet would take over
+	scoreStandby  = 100
+	scorePromoted = 105 // or a standby on a node earlier in the alphabet would take over
 )
 
 const (
@@ -81,7 +79,7 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 	i.setup = control.Setup{
 		Services: v.String("services"), File: v.String("config"),
 		CheckDefaults: v.String("check_defaults"), Sorry: v.String("sorry"),
-		Warmup: v.Duration("warmup"), Promotable: promotable(op), Feed: a.cfg.Feed, FeedEnv: a.cfg.FeedEnv,
+		Promotable: promotable(op), Feed: a.cfg.Feed, FeedEnv: a.cfg.FeedEnv,
 	}
 	if len(a.cfg.Tell) > 0 {
 		i.setup.Tell = append(slices.Clone(a.cfg.Tell), i.name)
@@ -363,12 +361,9 @@ func (i instance) score(ctx context.Context, st control.Status) (note string) {
 	if !st.Promotable || i.cfg.Score == nil {
 		return ""
 	}
-	score := scoreCold
-	switch {
-	case st.Role == control.Active:
+	score := scoreStandby
+	if st.Role == control.Active {
 		score = scorePromoted
-	case st.Warm:
-		score = scoreWarm
 	}
 	if err := i.cfg.Score(ctx, i.op, score, i.scoreDelay); err != nil {
 		return fmt.Sprintf("promotion score not set: %v", err)

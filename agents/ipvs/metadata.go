@@ -24,7 +24,6 @@ var Metadata = resources.Metadata{
 		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A standby director with ID 0 accepts synchronisation messages from any active director."},
 		{Name: "sync_group", Type: resources.ParamString, Reloadable: true, Short: "Multicast group for synchronisation", Long: "An IPv4 or IPv6 multicast address. If not set, the kernel uses 224.0.0.81."},
 		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "The maximum payload of a synchronisation message, in bytes. The default is the largest size that the interface's MTU allows."},
-		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby director needs time to receive the connection table. Until the table is complete, that director is promoted only as a last resort. The table counts as complete when it stops growing or when this time has passed, whichever comes first."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

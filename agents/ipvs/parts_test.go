@@ -60,9 +60,8 @@ func TestScore(t *testing.T) {
 		delay time.Duration
 		want  string
 	}{
-		{control.Status{Role: control.Standby, Promotable: true}, 0, "1 after 0s"},
-		{control.Status{Role: control.Standby, Promotable: true, Warm: true}, 0, "100 after 0s"},
-		{control.Status{Role: control.Active, Promotable: true, Warm: true}, promotedDelay, "105 after 1s"},
+		{control.Status{Role: control.Standby, Promotable: true}, 0, "100 after 0s"},
+		{control.Status{Role: control.Active, Promotable: true}, promotedDelay, "105 after 1s"},
 		{control.Status{Role: control.Active}, 0, ""},
 	} {
 		got := ""

@@ -35,7 +35,8 @@ func (k *reconciler) reconcile(now time.Time) {
 		cannotForward := k.setup.Sync != nil && settingsErr == nil && daemonsErr == nil
 		servicesErr = k.syncServices(now, cannotForward)
 	}
-	k.setProblem(errors.Join(settingsErr, daemonsErr, servicesErr, k.updateWarmth(now)), now)
+	k.exchangeTables()
+	k.setProblem(errors.Join(settingsErr, daemonsErr, servicesErr), now)
 }
 
 // setProblem records the outcome of a reconciliation, and logs a new error.
@@ -194,13 +195,12 @@ func (k *reconciler) restartDaemon(want table.Daemon, running []table.Daemon) er
 			return err
 		}
 	}
-	if want.State == table.Backup && !k.warmth.began.IsZero() {
-		k.warmth.reset() // this standby has missed the sync messages that were sent meanwhile
-	}
 	if err := k.kernel.StartDaemon(want); err != nil {
 		return err
 	}
 	k.events.add(fmt.Sprintf("sync daemon started: %s on %s, id %d", want.State, want.Interface, want.ID))
+	wasActive := slices.ContainsFunc(running, func(d table.Daemon) bool { return d.State == table.Master })
+	k.missesTable = want.State == table.Backup && !wasActive
 	return nil
 }
 
@@ -214,7 +214,7 @@ func daemonMatches(have, want table.Daemon) bool {
 // syncSettings sets the sysctls that the configuration needs, and restores those that it no longer needs.
 func (k *reconciler) syncSettings() error {
 	before4, before6 := k.sysctls.beforeForwarding(k.record.Former)
-	wanted := append(wantedSettings(k.cfg, k.setup.Sync != nil, k.sysctls.interfaces(), before4, before6, k.sysctls.has), k.quiesceSettings(time.Now())...)
+	wanted := append(wantedSettings(k.cfg, k.setup.Sync != nil, k.sysctls.interfaces(), before4, before6, k.sysctls.has), k.holdSettings(time.Now())...)
 	var errs []error
 	k.status.Settings = nil
 	for _, s := range wanted {
@@ -288,21 +288,6 @@ func (k *reconciler) restoreTimeouts() error {
 		return err
 	}
 	return k.updateRecord(func(r *record) { r.Timeouts = nil })
-}
-
-// updateWarmth checks whether a standby is "warm": whether it has received the active director's connections.
-func (k *reconciler) updateWarmth(now time.Time) error {
-	if k.record.Role == control.Active {
-		k.warmth.warm = true // the active director knows all connections
-	}
-	if k.warmth.warm || k.setup.Sync == nil {
-		return nil
-	}
-	count, err := k.synced()
-	if err == nil && k.warmth.observe(count, now) {
-		k.events.add(fmt.Sprintf("this standby director now considers its connection table complete: %d connections synchronised", count))
-	}
-	return err
 }
 
 // stop undoes all changes to the kernel, a standby's services before its daemon. Its hooks run after the reply.

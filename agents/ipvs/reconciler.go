@@ -40,21 +40,18 @@ const (
 // reconciler is the main loop of the director's process. It answers the agent's requests, and makes the kernel match
 // the decisions of package director. The goroutine of run owns it.
 type reconciler struct {
-	resource      string
-	recordPath    string
-	kernel        kernelTable
-	sysctls       sysctls
-	firewall      firewall
-	synced        func() (int, error) // counts the connections received from the active director
-	connections   func() ([]table.Connection, error)
-	quiescedUntil time.Time // new connections are refused until then
-	heldUntil     time.Time // new connections are held back for a planned move until then, or until an Admit request
-	// refusingSince is when the current or last refusal of new connections began.
-	refusingSince time.Time
-	runner        *runner.Runner
-	sources       sources
-	log           *slog.Logger
-	began         time.Time
+	resource    string
+	recordPath  string
+	kernel      kernelTable
+	sysctls     sysctls
+	firewall    firewall
+	connections func() ([]table.Connection, error)
+	openSync    func(table.Daemon) (syncGroup, error)
+	heldUntil   time.Time // new connections are held back for a planned move until then, or until an Admit request
+	runner      *runner.Runner
+	sources     sources
+	log         *slog.Logger
+	began       time.Time
 
 	group sync.WaitGroup // the goroutines that run starts
 
@@ -73,7 +70,8 @@ type reconciler struct {
 	wanted       *[]table.Virtual // the table that was last written; nil after an error or a new request
 	translated   map[table.Family]translation
 	status       control.Status
-	warmth       warmth // whether a standby has received the active director's connections
+	joined       joinedGroup // the sync daemon's multicast group
+	missesTable  bool        // the backup daemon has just started, and so lacks the older connections
 	hooks        *hooks
 	alerts       *alertSender
 	events       events
@@ -81,10 +79,11 @@ type reconciler struct {
 	stopped      bool
 	hasStopHooks bool // the stop has queued hooks, which run waits for
 
-	requests   chan request
-	changed    chan struct{}                   // signals that a check's verdict has changed
-	tables     chan map[string]director.Weight // new weights from the feed
-	feedStates chan string                     // new states of the feed
+	requests    chan request
+	tableWanted chan struct{}                   // signals that a standby has asked for the connections
+	changed     chan struct{}                   // signals that a check's verdict has changed
+	tables      chan map[string]director.Weight // new weights from the feed
+	feedStates  chan string                     // new states of the feed
 }
 
 // request is a control request with the channel for its answer.
@@ -105,7 +104,7 @@ func newReconciler(resource, recordPath string, k kernelTable, log *slog.Logger)
 		checks:    map[string]*runner.Subscription{},
 		overrides: map[director.ServerID]director.Weight{},
 		firewall:  hostFirewall{}, translated: map[table.Family]translation{},
-		requests: make(chan request), changed: make(chan struct{}, 1),
+		requests: make(chan request), changed: make(chan struct{}, 1), tableWanted: make(chan struct{}, 1),
 		tables: make(chan map[string]director.Weight), feedStates: make(chan string),
 	}
 	r.runner = runner.New(runner.Options{New: r.sources.prober})
@@ -120,6 +119,7 @@ func (k *reconciler) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer k.group.Wait()
 	defer cancel()
+	defer k.leaveGroup()
 	k.group.Go(func() { k.runner.Run(ctx) })
 	k.group.Go(func() { k.hooks.run(ctx) })
 	k.group.Go(func() { k.alerts.run(ctx) })
@@ -142,6 +142,8 @@ func (k *reconciler) run(ctx context.Context) error {
 			}
 		case <-k.changed:
 			k.reconcile(time.Now())
+		case <-k.tableWanted:
+			k.answerStandby()
 		case <-tick.C: // fires however often the other cases do
 			k.reconcile(time.Now())
 			tick.Reset(k.period())
@@ -186,7 +188,6 @@ func (k *reconciler) reply(err error) control.Answer {
 	s := k.status
 	s.Resource, s.PID, s.Since = k.resource, os.Getpid(), k.began
 	s.Role, s.Promotable, s.Feed = k.record.Role, k.record.Promotable, k.feedState
-	s.Warm = k.warmth.warm || k.setup.Sync == nil
 	s.Holding = k.holding(time.Now())
 	s.Events = k.events.last()
 	return control.Answer{Status: &s}
@@ -229,8 +230,6 @@ func (k *reconciler) do(ctx context.Context, r control.Request) error {
 			return fmt.Errorf("weight %d: expected 0 to %d", r.Weight, table.MaxWeight)
 		}
 		return k.setOverride(r.Server, r.Service, director.Weight{Set: true, N: r.Weight})
-	case control.Quiesce:
-		return k.quiesce(r.Address)
 	case control.Hold:
 		return k.hold(r.Address)
 	case control.Admit:
@@ -256,11 +255,7 @@ func (k *reconciler) configure(ctx context.Context, s control.Setup) error {
 		k.sources.configure(k.cfg)
 		return err
 	}
-	if !reflect.DeepEqual(s.Sync, k.setup.Sync) {
-		k.warmth.reset()
-	}
 	k.setup, k.cfg, k.wanted, k.configured = s, cfg, nil, true
-	k.warmth.bound = s.Warmup
 	k.record.Promotable = s.Promotable
 	k.updateFeed(ctx)
 	if k.record.Role == "" {
@@ -397,6 +392,9 @@ func (k *reconciler) setRole(r control.Role) error {
 		k.events.add("the director is now " + string(r))
 	}
 	k.reconcile(time.Now())
+	if before == control.Active && r == control.Standby {
+		k.prepareTable()() // the successor is promoted only after this
+	}
 	if k.status.Problem != "" {
 		return errors.New(k.status.Problem)
 	}

@@ -150,10 +150,11 @@ type desk struct {
 	end      func()        // the process's death
 	ended    chan struct{} // closed at its end
 
-	mu     sync.Mutex
-	dead   map[string]bool // addresses whose checks fail
-	silent map[string]bool // addresses that answer no check
-	synced int
+	mu          sync.Mutex
+	dead        map[string]bool // addresses whose checks fail
+	silent      map[string]bool // addresses that answer no check
+	exchanged   []string        // what was sent to the sync daemons' group
+	standbyAsks chan struct{}
 }
 
 // keep runs a test with a reconciler in virtual time.
@@ -184,7 +185,9 @@ func (d *desk) begin() {
 	d.reconciler = newReconciler("r", filepath.Join(d.dir, "record"), d.kernel, slog.New(slog.DiscardHandler))
 	d.sysctls = sysctls{filepath.Join(d.dir, "sys")}
 	d.reconciler.firewall = d.firewall
-	d.reconciler.synced = func() (int, error) { return d.synced, nil }
+	d.connections = func() ([]table.Connection, error) { return nil, nil }
+	d.standbyAsks = make(chan struct{})
+	d.openSync = func(table.Daemon) (syncGroup, error) { return fakeGroup{d, make(chan struct{})}, nil }
 	d.runner = runner.New(runner.Options{New: func(c check.Check) (probe.Prober, error) {
 		return func(ctx context.Context) check.Result {
 			d.mu.Lock()
@@ -272,7 +275,7 @@ func (d *desk) setting(path string) string {
 
 var (
 	shop     = control.Setup{Services: "virtual tcp 192.0.2.10:80 forward=dr; check tcp interval=1s timeout=1s rise=1 fall=1; real 10.0.0.1; real 10.0.0.2"}
-	shopSync = control.Setup{Services: shop.Services, Sync: &table.Daemon{Interface: "eth1", ID: 5}, Promotable: true, Warmup: 30 * time.Second}
+	shopSync = control.Setup{Services: shop.Services, Sync: &table.Daemon{Interface: "eth1", ID: 5}, Promotable: true}
 )
 
 const shopTable = "tcp 192.0.2.10:80 10.0.0.1=1 10.0.0.2=1"
@@ -453,7 +456,7 @@ func TestStandbyWithoutGate(t *testing.T) {
 		d.become(control.Standby, shop)
 		time.Sleep(3 * time.Second)
 		d.isTable("")
-		if st := d.must(control.Request{Do: control.Show}); !st.Warm || !st.Ready {
+		if st := d.must(control.Request{Do: control.Show}); !st.Ready {
 			t.Errorf("standby without synchronisation: %+v", st)
 		}
 	})
@@ -579,27 +582,6 @@ func TestRefusal(t *testing.T) {
 		}
 		d.isTable(shopTable)
 	})
-}
-
-func TestWarm(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		counts []int // second by second
-		warmAt int   // seconds
-	}{
-		{"steady", []int{0, 5, 50, 100, 101, 102, 102, 102, 102, 102}, 8},
-		{"growing to the bound", []int{1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048}, 10},
-		{"nothing to know", []int{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}, 10},
-	} {
-		w := warmth{bound: 10 * time.Second}
-		began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-		for s, n := range c.counts {
-			if got := w.observe(n, began.Add(time.Duration(s)*time.Second)); got != (s >= c.warmAt) {
-				t.Errorf("%s: after %d s warm is %v", c.name, s, got)
-				break
-			}
-		}
-	}
 }
 
 // The same configuration again costs nothing, unless it is in a file.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/agents/silence"
 	"systole/resources"
 )
 
@@ -26,6 +27,8 @@ type Config struct {
 	// Attribute sets a transient attribute of this node, or removes it when value is "".
 	Attribute func(ctx context.Context, op resources.Op, name, value string) error
 	Log       *slog.Logger // nil discards
+	// Silences are the devices on which the cluster hears nobody. Nil means none.
+	Silences *silence.List
 	// Hide takes an operation's secrets out of a text for the log. It may be nil.
 	Hide func(op resources.Op, text string) string
 }

@@ -20,6 +20,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/nofollow"
+	"systole/agents/silence"
 	"systole/resources"
 )
 
@@ -33,7 +34,7 @@ var TrackMetadata = resources.Metadata{
 		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation. Changes are detected immediately, regardless of the monitor interval. A lost link or a missing file changes the number, but does not make the resource fail.",
 	Parameters: []resources.Parameter{
 		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute that holds the number", Long: "The attribute is defined while the resource is running on the node."},
-		{Name: "nic", Type: resources.ParamString, Short: "Network interface to track", Long: "The number is 1 while the interface exists, is up and has a carrier, and 0 otherwise."},
+		{Name: "nic", Type: resources.ParamString, Short: "Network interface to track", Long: "The number is 1 while the interface exists, is up and has a carrier, and 0 otherwise. In a pair, it is also 0 while the interface of a virtual IP is cut off from its network."},
 		{Name: "file", Type: resources.ParamString, Short: "File to read the number from", Long: "Absolute path of a file that starts with an integer. If the file is missing or starts with anything else, the number is 0."},
 		{Name: "content", Type: resources.ParamInteger, Short: "Initial content of the file", Long: "If the file does not exist when the resource starts, the agent creates it and writes this number to it."},
 		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, every start writes the value of the content parameter to the file, even if the file already exists."},
@@ -81,7 +82,10 @@ func (r reading) after(seen int, now, rise, fall time.Duration) reading {
 type Tracker struct{ cfg Config }
 
 // NewTracker returns the agent.
-func NewTracker(cfg Config) Tracker { return Tracker{cfg} }
+func NewTracker(cfg Config) Tracker {
+	cfg.Silences = cmp.Or(cfg.Silences, &silence.List{})
+	return Tracker{cfg}
+}
 
 // MetaData returns the agent's OCF metadata in XML.
 func (Tracker) MetaData(context.Context) ([]byte, error) { return TrackMetadata.XML(), nil }
@@ -136,7 +140,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 	if op.Action != resources.ActionMonitor {
 		r.Value = v.Int("value")
 	}
-	r, why := r.sample(v)
+	r, why := r.sample(v, t.cfg.Silences)
 	if !runs && v.String("initial") == "" {
 		r.Published = r.Seen
 	}
@@ -165,11 +169,11 @@ func initialise(v resources.Values) error {
 }
 
 // sample returns the reading as of now. why is set if the number is 0 because the link is down or the file unreadable.
-func (r reading) sample(v resources.Values) (_ reading, why error) {
+func (r reading) sample(v resources.Values, silences *silence.List) (_ reading, why error) {
 	n := r.Value
 	switch {
 	case v.String("nic") != "":
-		n, why = linked(v.String("nic"))
+		n, why = linked(v.String("nic"), silences)
 	case v.String("file") != "":
 		n, why = number(v.String("file"))
 	}
@@ -178,10 +182,10 @@ func (r reading) sample(v resources.Values) (_ reading, why error) {
 	return r.after(tracked, proc.Uptime(), v.Duration("rise"), v.Duration("fall")), why
 }
 
-func linked(device string) (int, error) {
+func linked(device string, silences *silence.List) (int, error) {
 	link, err := links.Find(device)
 	if err == nil {
-		err = links.Carrier(link)
+		err = cmp.Or(links.Carrier(link), silences.MayReturn(device))
 	}
 	if err != nil {
 		return 0, err
@@ -225,7 +229,7 @@ func (t Tracker) Watch(ctx context.Context, op resources.Op) bool {
 	changed := func() bool {
 		var r reading
 		runs, err := t.cfg.state("track", op).read(&r)
-		now, _ := r.sample(v)
+		now, _ := r.sample(v, t.cfg.Silences)
 		return err == nil && runs && now != r
 	}
 	switch {
@@ -241,7 +245,7 @@ func (t Tracker) Watch(ctx context.Context, op resources.Op) bool {
 			}
 		}
 	case err == nil && v.String("nic") != "":
-		return links.Await(ctx, changed, nil, links.Devices)
+		return t.cfg.Silences.Await(ctx, changed, nil, links.Devices)
 	}
 	<-ctx.Done()
 	return false

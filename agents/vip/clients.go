@@ -6,7 +6,6 @@ import (
 
 	"systole/agents/internal/drain"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
 	"systole/resources"
 )
 
@@ -42,38 +41,6 @@ func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release f
 		return d.Finish(ctx, turn)
 	}
 	return func() {}
-}
-
-// handoverTimeout bounds the wait for the next director's announcement, which usually comes within 0.1 s.
-const handoverTimeout = 3 * time.Second
-
-// awaitSuccessor covers the handover on a load balancer (director) that is also a backend, and so keeps the address on lo.
-// Clients send to this machine until the next director announces the address. Until then, this machine drops new connections,
-// which that director would not know, and sends no resets for other backends' connections. The wait runs in the background.
-func (a *Agent) awaitSuccessor(c config, p attachPoint) error {
-	if stillAssigned, err := netquery.Assigned(c.ip); !stillAssigned || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
-		return err
-	}
-	s, err := openSocket(p, c.protocol())
-	if err != nil {
-		return err
-	}
-	release, err := drain.Handover(c.ip)
-	if err != nil {
-		go s.close()
-		return err
-	}
-	a.announcing.start(c.scoped(), func(ctx context.Context) {
-		defer s.close()
-		defer release()
-		buf := make([]byte, 2048)
-		for end := time.Now().Add(handoverTimeout); ctx.Err() == nil && time.Now().Before(end); {
-			if b, err := s.receive(time.Now().Add(probeTimeout/4), buf); err != nil || c.claimant(b, p, holders) != "" {
-				return
-			}
-		}
-	})
-	return nil
 }
 
 // staysOnLoopback reports whether this machine is a real server, whose connections go on through the next director.

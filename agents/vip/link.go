@@ -23,7 +23,7 @@ import (
 // it.
 
 // validate checks that a device can be chosen. At resources.HostLevel, it also checks the claim command and the device's link.
-func (c config) validate(op resources.Op) error {
+func (a *Agent) validate(c config, op resources.Op) error {
 	p, err := c.chooseDevice()
 	if err != nil || op.CheckLevel < resources.HostLevel {
 		return err
@@ -31,7 +31,7 @@ func (c config) validate(op resources.Op) error {
 	if err := c.provider.installed(); err != nil {
 		return err
 	}
-	return c.checkLinkState(p)
+	return a.checkDevice(c, p)
 }
 
 // checkLinkState returns an error if link_check is on and the device is down or lacks a carrier that it needs.
@@ -68,14 +68,14 @@ func (a *Agent) setLinkUp(ctx context.Context, c config) error {
 	ctx, cancel := context.WithTimeout(ctx, carrierTimeout)
 	defer cancel()
 	return retry.Until(ctx, 50*time.Millisecond, func(context.Context) error {
-		_, _, err := c.usableDevice()
+		_, _, err := a.usableDevice(c)
 		return err
 	})
 }
 
-// linkFailure is like checkLinkState, but tolerates a short outage. [Agent.Watch] has the monitor repeated meanwhile.
+// linkFailure is like checkDevice, but tolerates a short outage. [Agent.Watch] has the monitor repeated meanwhile.
 func (a *Agent) linkFailure(c config, p attachPoint, resource string) error {
-	down := c.checkLinkState(p)
+	down := a.checkDevice(c, p)
 	lasted := a.outages.note(c.scoped(), down)
 	if down != nil && a.cfg.LinkPatience != nil && lasted < a.cfg.LinkPatience(resource) {
 		return nil
@@ -113,23 +113,35 @@ func isVirtualLink(link netlink.Link) bool {
 	return err == nil && !slices.ContainsFunc(ports, func(port netlink.Link) bool { return !isVirtualLink(port) })
 }
 
-// Ready returns nil if this node has a device on which the address can be started.
-func (*Agent) Ready(params map[string]string) error {
-	c, err := read(params)
-	if err == nil {
-		_, _, err = c.usableDevice()
+// checkDevice returns an error if link_check is on, and the device has no link or is cut off.
+func (a *Agent) checkDevice(c config, p attachPoint) error {
+	if err := c.checkLinkState(p); err != nil || !c.checkLink {
+		return err
 	}
-	return err
+	return a.cfg.Silences.MayStay(p.device())
+}
+
+// Ready returns nil if this node has a device to which a failed address may return.
+func (a *Agent) Ready(params map[string]string) error {
+	c, err := read(params)
+	if err != nil {
+		return err
+	}
+	p, _, err := a.usableDevice(c)
+	if err != nil || !c.checkLink {
+		return err
+	}
+	return a.cfg.Silences.MayReturn(p.device())
 }
 
 // usableDevice returns the device that has the address or would get it, and an error if its link fails the check.
-func (c config) usableDevice() (p attachPoint, there bool, err error) {
+func (a *Agent) usableDevice(c config) (p attachPoint, there bool, err error) {
 	p, there, err = c.locate()
 	if err == nil && !there {
 		p, err = c.chooseDevice()
 	}
 	if err == nil {
-		err = c.checkLinkState(p)
+		err = a.checkDevice(c, p)
 	}
 	return p, there, err
 }
@@ -150,7 +162,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		if err != nil || !there {
 			return err == nil // a failed lookup does not count as a loss
 		}
-		down := c.checkLinkState(p)
+		down := a.checkDevice(c, p)
 		a.outages.note(c.scoped(), down)
 		return down != nil
 	}
@@ -159,5 +171,14 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		removed := m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice())
 		return removed || links.ReportsFailure(m) && (index == 0 || links.DeviceIndex(m) == index)
 	}
-	return links.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
+	return a.cfg.Silences.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
+}
+
+// AwaitLinkLoss returns when one of some devices goes down or loses its carrier, or when ctx ends.
+func AwaitLinkLoss(ctx context.Context, devices []string) {
+	isDown := func(device string) bool {
+		link, err := links.Find(device)
+		return err == nil && config{checkLink: true}.checkLinkState(attachPoint{link: link}) != nil
+	}
+	links.Await(ctx, func() bool { return slices.ContainsFunc(devices, isDown) }, links.ReportsFailure, links.Devices)
 }

@@ -41,7 +41,7 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 		if err := a.linkFailure(c, p, op.Resource); err != nil {
 			return retry.Final(err)
 		}
-		if err := c.checkLinkState(p); err != nil {
+		if err := a.checkDevice(c, p); err != nil {
 			return err
 		}
 		// Wait for the node's own address to return. Otherwise the virtual IP would become the subnet's primary address: the

@@ -7,6 +7,7 @@
 package vip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"systole/agents/internal/drain"
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
+	"systole/agents/silence"
 	"systole/resources"
 )
 
@@ -31,9 +33,11 @@ type Config struct {
 	Lease resources.Lease        // the node's permission to run resources; nil never expires
 	Guard resources.AddressGuard // silences the addresses when the lease expires; may be nil
 	Log   *slog.Logger           // nil discards the log
-	// Leaving, if set, is called before an address is removed, so that a load balancer can stop taking new connections.
-	// It must be quick unless the stop is [resources.Planned].
-	Leaving func(context.Context, netip.Addr)
+	// Leaving, if set, is called before an address is removed, so that a load balancer can let its requests finish. It must be
+	// quick unless the stop is [resources.Planned]. Its result is called after the removal.
+	Leaving func(context.Context, netip.Addr) (left func())
+	// Waiting collects the visitors of planned moves. If it is nil, the agent has its own.
+	Waiting *Waiting
 	// Alone is true for a stand-alone script. A start then sends all its announcements, faster, before it returns.
 	Alone bool
 	Claim Claim // nil means that no address is shared with other routers
@@ -43,6 +47,8 @@ type Config struct {
 	IsProxy func(ip netip.Addr, mac string) bool
 	// LinkPatience returns how long an active address's link may be down before its monitor fails. Nil means 0.
 	LinkPatience func(resource string) time.Duration
+	// Silences are the devices on which the cluster hears nobody. Nil means none.
+	Silences *silence.List
 }
 
 // Agent is safe for concurrent use.
@@ -61,6 +67,8 @@ func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	cfg.Waiting = cmp.Or(cfg.Waiting, &Waiting{})
+	cfg.Silences = cmp.Or(cfg.Silences, &silence.List{})
 	return &Agent{cfg: cfg, announcing: &announcers{running: map[netip.Addr]*announcer{}}, outages: outages{since: map[netip.Addr]time.Time{}}}
 }
 
@@ -87,7 +95,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, c, op)
 	case resources.ActionValidateAll:
-		err = c.validate(op)
+		err = a.validate(c, op)
 	default:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("IPaddr2", op.Action).Error()}
 	}
@@ -113,7 +121,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	if err := a.setLinkUp(ctx, c); err != nil {
 		return err
 	}
-	p, there, err := c.usableDevice()
+	p, there, err := a.usableDevice(c)
 	if err != nil {
 		return err
 	}
@@ -202,17 +210,29 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 			return a.release(ctx, c, p)
 		}
 	}
+	var waiting *collector // nil if nothing is passed on to the next owner
+	defer func() { a.cfg.Waiting.release(waiting) }()
 	if there {
+		if resources.OccasionOf(ctx) == resources.Planned && a.expectsAnnouncement(c, p) {
+			waiting = a.cfg.Waiting.claim(c.ip, p)
+		}
 		turn, done := a.moves.Join(c.ip, resources.TransitionOf(ctx), c.drainLimit(ctx)) // addresses that move together share one wait for clients
 		defer done()
 		release := a.drain(ctx, c, turn)
 		defer release()
-		ctx = a.urgentAfter(ctx, c, turn.End)
+		if a.cfg.Leaving != nil {
+			left := a.cfg.Leaving(a.urgentAfter(ctx, c, turn.End), c.ip)
+			defer left()
+		}
 	}
 	for there { // without nic it may be on several devices
 		if err := a.deactivate(ctx, c, p); err != nil {
 			return err
 		}
+		if err := a.awaitSuccessor(c, p, waiting); err != nil {
+			a.cfg.Log.Warn("connections may be reset until another node has the address", "vip", c.ip, "err", err)
+		}
+		waiting = nil
 		p, there, err = c.locate()
 		if there && ctx.Err() != nil {
 			return fmt.Errorf("%v is still on %s", c.ip, p.device())
@@ -223,9 +243,6 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 
 // deactivate removes the address from one device.
 func (a *Agent) deactivate(ctx context.Context, c config, p attachPoint) error {
-	if a.cfg.Leaving != nil {
-		a.cfg.Leaving(ctx, c.ip)
-	}
 	if c.lvs && p.device() != loopback && c.ignoresARPOnLoopback() {
 		if err := c.moveToLoopback(); err != nil {
 			return err
@@ -238,9 +255,6 @@ func (a *Agent) deactivate(ctx context.Context, c config, p attachPoint) error {
 	}
 	if err := addrs.Remove(p.link, c.ip); err != nil {
 		return err
-	}
-	if err := a.awaitSuccessor(c, p); err != nil {
-		a.cfg.Log.Warn("connections may be reset until another node has the address", "vip", c.ip, "err", err)
 	}
 	if c.flush {
 		if err := c.flushRoutes(); err != nil {
@@ -272,7 +286,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		res := resources.Result{Code: resources.NotRunning}
 		if !op.IsProbe() {
 			res.Reason = fmt.Sprintf("the address %v is missing", c.ip)
-			if _, _, err := c.usableDevice(); errors.Is(err, links.ErrUnusable) {
+			if _, _, err := a.usableDevice(c); errors.Is(err, links.ErrUnusable) {
 				res.Reason = err.Error()
 			}
 		}

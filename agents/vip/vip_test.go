@@ -84,8 +84,9 @@ func addresses(dev string) (ips []string) {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, w: nstest.NewWire(t)}
-	r.a = New(Config{Lease: &r.lease, Guard: &r.guard, Leaving: func(_ context.Context, addr netip.Addr) {
+	r.a = New(Config{Lease: &r.lease, Guard: &r.guard, Leaving: func(_ context.Context, addr netip.Addr) (left func()) {
 		r.guard.calls = append(r.guard.calls, fmt.Sprintf("leaving %v there=%v", addr, present(r.w.Near, addr.String())))
+		return func() {}
 	}})
 	t.Cleanup(r.a.Close)
 	return r

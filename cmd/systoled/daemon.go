@@ -26,6 +26,7 @@ import (
 	"systole/agents/mysql"
 	"systole/agents/ocf"
 	"systole/agents/process"
+	"systole/agents/silence"
 	"systole/agents/systemd"
 	"systole/agents/vip"
 	"systole/conf"
@@ -102,6 +103,7 @@ type daemon struct {
 	reexec   atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
+	silences silence.List
 	sbdFault atomic.Pointer[error] // nil unless the last check of sbd has failed
 }
 
@@ -279,7 +281,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: apiserver.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
-		Watchdog: d.watchdogTime(), Wire: pairNetwork{d.log, &d.networks, d.wire},
+		Watchdog: d.watchdogTime(), Wire: d.pairNetwork(),
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.metricsSource), Realtime: realtime, Stop: func(cause string) { stop(cleanStop(cause)) },
 	}
@@ -319,7 +321,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Members: d.members, Peers: d.peerClient()})
 	reporter := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
-	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: pairNetwork{d.log, &d.networks, d.wire}, Data: data}
+	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: d.pairNetwork(), Data: data}
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
@@ -327,7 +329,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, HasLease: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Responders: pairNetwork{d.log, &d.networks, d.wire}.conflictingMACs, FullRunDir: d.fullRunDir,
+		Responders: d.pairNetwork().conflictingMACs, FullRunDir: d.fullRunDir,
 		SilentGateways: new(vip.Gateways).AreSilent,
 		HistoryFile:    filepath.Join(d.conf.ClusterDir, "checks.json"),
 		Data:           data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
@@ -363,7 +365,7 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 	d.agents = agents.New(agents.Config{
 		Hide:  withoutSecretsOf,
 		OCF:   ocf.Config{SbinDir: ocf.ToolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
-		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkTimeout, NodeDown: late.nodeDown,
+		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkTimeout, Silences: &d.silences, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addresses, Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
@@ -545,9 +547,13 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 		_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	}
 	hadLease := d.node.Remaining() > 0
+	hadPeer := d.hearsAPeer()
 	wait.Wait()
-	d.agents.Close()
 	d.endGossip(hadLease)
+	if hadPeer && !d.reexec.Load() {
+		d.awaitWaitingVisitors()
+	}
+	d.agents.Close()
 	cause := context.Cause(ctx)
 	if _, wanted := errors.AsType[cleanStop](cause); wanted {
 		d.log.Info("node stopped", "cause", cause.Error())

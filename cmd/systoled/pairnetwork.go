@@ -9,6 +9,7 @@ import (
 	"systole/agents/check"
 	"systole/agents/check/probe"
 	"systole/agents/netquery"
+	"systole/agents/silence"
 	"systole/agents/vip"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"
@@ -21,6 +22,11 @@ type pairNetwork struct {
 	log      *slog.Logger
 	networks *vip.Networks
 	links    *transport.Secure
+	silences *silence.List
+}
+
+func (d *daemon) pairNetwork() pairNetwork {
+	return pairNetwork{d.log, &d.networks, d.wire, &d.silences}
 }
 
 func (w pairNetwork) Attachment(params map[string]string, hosts []string) pair.Attachment {
@@ -63,6 +69,21 @@ func (w pairNetwork) conflictingMACs(ctx context.Context, params map[string]stri
 func (pairNetwork) MACs() []string { return vip.MACs() }
 
 func (w pairNetwork) SetProxies(macs map[string][]string) { w.networks.SetProxies(macs) }
+
+func (w pairNetwork) SetSilences(verdicts map[string]pair.Silence) {
+	forAgent := map[pair.Silence]silence.Verdict{pair.Unproven: silence.Unproven, pair.CutOff: silence.CutOff}
+	byDevice := map[string]silence.Verdict{}
+	for device, verdict := range verdicts {
+		if verdict != pair.Heard {
+			byDevice[device] = forAgent[verdict]
+		}
+	}
+	w.silences.Set(byDevice)
+}
+
+func (pairNetwork) AwaitLinkLoss(ctx context.Context, devices []string) {
+	vip.AwaitLinkLoss(ctx, devices)
+}
 
 func (w pairNetwork) Announce(params map[string]string) {
 	if err := vip.Announce(params); err != nil {

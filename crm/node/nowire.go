@@ -13,12 +13,14 @@ type noWire struct{}
 func (noWire) Responders(context.Context, map[string]string, bool) ([]pair.Responder, error) {
 	return nil, errors.ErrUnsupported
 }
-func (noWire) MACs() []string                               { return nil }
-func (noWire) SetProxies(map[string][]string)               {}
-func (noWire) Has(string) bool                              { return false }
-func (noWire) Announce(map[string]string)                   {}
-func (noWire) Ping(context.Context, string) bool            { return false }
-func (noWire) Resolve(context.Context, pair.Neighbour) bool { return false }
+func (noWire) MACs() []string                                { return nil }
+func (noWire) SetProxies(map[string][]string)                {}
+func (noWire) SetSilences(map[string]pair.Silence)           {}
+func (noWire) AwaitLinkLoss(ctx context.Context, _ []string) { <-ctx.Done() }
+func (noWire) Has(string) bool                               { return false }
+func (noWire) Announce(map[string]string)                    {}
+func (noWire) Ping(context.Context, string) bool             { return false }
+func (noWire) Resolve(context.Context, pair.Neighbour) bool  { return false }
 
 func (noWire) Cabling(string) pair.Cabling    { return pair.Cabling{} }
 func (noWire) Broadcast(string, []byte) error { return errors.ErrUnsupported }

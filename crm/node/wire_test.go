@@ -42,6 +42,10 @@ func (w testWire) Responders(_ context.Context, params map[string]string, _ bool
 func (w testWire) MACs() []string                 { return []string{"mac-" + w.n.name} }
 func (w testWire) SetProxies(map[string][]string) {}
 
+func (w testWire) SetSilences(map[string]pair.Silence) {}
+
+func (w testWire) AwaitLinkLoss(ctx context.Context, _ []string) { <-ctx.Done() }
+
 func (w testWire) Attachment(_ map[string]string, hosts []string) pair.Attachment {
 	if w.n.hasRouter.Load() {
 		hosts = append([]string{"router"}, hosts...)

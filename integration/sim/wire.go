@@ -34,6 +34,10 @@ func (x wire) MACs() []string { return []string{x.m.name} }
 
 func (wire) SetProxies(map[string][]string) {}
 
+func (wire) SetSilences(map[string]pair.Silence) {}
+
+func (wire) AwaitLinkLoss(ctx context.Context, _ []string) { <-ctx.Done() }
+
 func (wire) Announce(map[string]string) {}
 
 func (wire) Has(string) bool { return false }

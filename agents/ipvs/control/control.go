@@ -64,8 +64,7 @@ const (
 	Drain     Verb = "drain"     // Server, Service
 	Undrain   Verb = "undrain"   // Server, Service; also restores the configured weight
 	SetWeight Verb = "weight"    // Server, Service, Weight
-	Quiesce   Verb = "quiesce"   // Address: refuse new connections briefly, because it is about to move
-	Hold      Verb = "hold"      // Address: refuse new connections until Admit, while its backend moves
+	Hold      Verb = "hold"      // Address: refuse new connections until Admit, for a planned move
 	Admit     Verb = "admit"     // Address
 	Stop      Verb = "stop"      // undoes everything and ends
 )
@@ -107,7 +106,6 @@ type Setup struct {
 	CheckDefaults string        `json:"check_defaults,omitempty"`
 	Sorry         string        `json:"sorry,omitempty"`
 	Sync          *table.Daemon `json:"sync,omitempty"` // the sync daemon; its State is unset, and follows from the role
-	Warmup        time.Duration `json:"warmup"`
 	Promotable    bool          `json:"promotable"`
 	// Feed is the program, with arguments, that prints the cluster's weights, and its environment.
 	Feed    []string `json:"feed,omitempty"`
@@ -126,8 +124,6 @@ type Status struct {
 	Promotable bool      `json:"promotable"`
 	// Ready is true if each service has a usable server, or else has no health check that is still waiting for its first result.
 	Ready bool `json:"ready"`
-	// Warm is true if this standby director has a copy of the active director's connections, as far as can be determined.
-	Warm bool `json:"warm"`
 	// Holding is true while new connections are held back for a planned move.
 	Holding bool `json:"holding,omitempty"`
 	// Problem is the reason why the kernel's state does not match the configuration.

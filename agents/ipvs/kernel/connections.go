@@ -30,35 +30,37 @@ const (
 // Connections returns the connection table. It is one pass over /proc and may miss
 // or repeat what changes meanwhile.
 func Connections() ([]table.Connection, error) {
-	synced := map[string]bool{}
+	synced := map[table.Connection]bool{}
 	if err := eachLine(syncPath, func(f []string) error {
-		if len(f) >= 9 && f[8] == "SYNC" { // the ninth column is the origin; the first seven identify the connection
-			synced[strings.Join(f[:7], " ")] = true
+		if len(f) < 10 || f[8] != "SYNC" { // the ninth column is the origin
+			return nil
 		}
-		return nil
+		c, err := parseConnection(slices.Delete(f, 8, 9))
+		synced[identityOf(c)] = true
+		return err
 	}); err != nil {
 		return nil, err
 	}
-	var conns []table.Connection
+	conns, err := Forwarded()
+	for i, c := range conns {
+		conns[i].Synced = synced[identityOf(c)]
+	}
+	return conns, err
+}
+
+// Forwarded is like [Connections], but takes half the time, because it leaves Synced unset.
+func Forwarded() (conns []table.Connection, _ error) {
 	err := eachLine(connPath, func(f []string) error {
 		c, err := parseConnection(f)
-		c.Synced = synced[strings.Join(f[:min(7, len(f))], " ")]
 		conns = append(conns, c)
 		return err
 	})
 	return conns, err
 }
 
-// CountSynced returns how many connections came from another director.
-func CountSynced() (int, error) {
-	n := 0
-	err := eachLine(syncPath, func(f []string) error {
-		if len(f) >= 9 && f[8] == "SYNC" {
-			n++
-		}
-		return nil
-	})
-	return n, err
+// identityOf returns the fields that tell a connection from all others.
+func identityOf(c table.Connection) table.Connection {
+	return table.Connection{Protocol: c.Protocol, Client: c.Client, Virtual: c.Virtual, Server: c.Server}
 }
 
 // States returns the TCP state of some clients' connections. It keeps nothing else of the table, which may be huge.

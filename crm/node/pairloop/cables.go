@@ -3,7 +3,6 @@ package pairloop
 import (
 	"cmp"
 	"context"
-	"net/netip"
 
 	"systole/crm/control/pair"
 	"systole/crm/effective"
@@ -50,9 +49,7 @@ func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
 // linkCables returns the cable of each cluster link. A link to a remote network is assumed to follow the default route.
 func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
-		far, _ := netip.ParseAddrPort(link.Addr) // no device leads to an invalid one
-		direct := p.cfg.Wire.Attachment(map[string]string{"ip": far.Addr().WithZone("").String()}, nil)
-		all = append(all, p.cfg.Wire.Cabling(cmp.Or(far.Addr().Zone(), direct.Device, defaultRoute.Device)).Cable)
+		all = append(all, p.cfg.Wire.Cabling(cmp.Or(p.deviceOf(link), defaultRoute.Device)).Cable)
 	}
 	return all
 }

@@ -61,6 +61,10 @@ type fakeWire struct{ Wire }
 
 func (fakeWire) SetProxies(map[string][]string) {}
 
+func (fakeWire) SetSilences(map[string]pair.Silence) {}
+
+func (fakeWire) AwaitLinkLoss(ctx context.Context, _ []string) { <-ctx.Done() }
+
 // incarnation returns that of the daemon after some restarts in a boot.
 func incarnation(boot, restarts uint64) uint64 { return boot<<controller.RestartBits + restarts }
 

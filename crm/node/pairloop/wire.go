@@ -29,6 +29,10 @@ type Wire interface {
 	MACs() []string
 	// SetProxies sets whose answers the agent ignores when it starts an address. It never waits.
 	SetProxies(macs map[string][]string)
+	// SetSilences sets the devices that the agent must avoid. It never waits.
+	SetSilences(byDevice map[string]pair.Silence)
+	// AwaitLinkLoss returns when one of some devices goes down, or when ctx ends.
+	AwaitLinkLoss(ctx context.Context, devices []string)
 	// Attachment describes the address's device, or the default route's if params is nil. hosts are possible neighbours.
 	Attachment(params map[string]string, hosts []string) pair.Attachment
 	// Resolve reports whether a neighbour answers ARP or a neighbour solicitation before ctx ends.
@@ -203,14 +207,26 @@ func (p *Loop) lastPrecheck() (s pair.Survey) {
 	return s
 }
 
-// precheck repeatedly tests the tie-breakers, for a warning if all are silent twice in a row, or if one is this machine itself.
+// precheck repeatedly tests the NICs. It also tests the tie-breakers, for a warning if all are silent twice in a row, or if one is
+// this machine itself.
 func (p *Loop) precheck(ctx context.Context) {
-	var missed []string // those that were silent at the last check
+	defer p.cfg.Wire.SetSilences(nil) // without the peer, the survey judges the network
+	var missed []string               // those that were silent at the last check
+	var nics map[string]pair.Silence
+	var completed time.Time // when more than the NICs was last checked
 	for {
 		p.mu.Lock()
 		hosts, peer := p.tieBreakers, p.peer
 		p.mu.Unlock()
 		attached := p.attach(p.addresses(peer), hosts)
+		silentLinks := p.silentLinks(peer)
+		var anySilentNIC bool
+		if nics, anySilentNIC = p.checkNICs(ctx, peer, attached, nics); anySilentNIC && time.Since(completed) < precheckEvery {
+			if !wake.Sleep(ctx, linkCheckEvery) {
+				return
+			}
+			continue
+		}
 		p.checkCables(ctx, peer, attached)
 		resolved := p.resolve(ctx, attached.neighbours(), p.cfg.Timing.DetectWithin)
 		answer, own := p.ping(ctx, hosts), ""
@@ -230,7 +246,11 @@ func (p *Loop) precheck(ctx context.Context) {
 			p.prechecked.silent = hosts
 		}
 		p.mu.Unlock()
-		if !wake.Sleep(ctx, precheckEvery) {
+		completed = time.Now()
+		if !anySilentNIC {
+			p.awaitPrecheck(ctx, peer, silentLinks, nics)
+		}
+		if ctx.Err() != nil {
 			return
 		}
 	}

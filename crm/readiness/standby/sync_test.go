@@ -3,13 +3,13 @@ package standby
 import (
 	"testing"
 
-	"systole/agents/ipvs/syncprobe"
+	"systole/agents/ipvs/connsync"
 	"systole/crm/readiness"
 )
 
 // No sync daemon runs beside the test, so a check that is due finds out nothing.
 func TestSyncIsCheckedOnlyWhereACopyIsExpected(t *testing.T) {
-	if daemons, _ := syncprobe.Daemons(); len(daemons) > 0 {
+	if daemons, _ := connsync.Daemons(); len(daemons) > 0 {
 		t.Skip("this machine is a director")
 	}
 	for name, row := range map[string]struct {

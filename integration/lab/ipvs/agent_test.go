@@ -226,7 +226,7 @@ func reload(s bench) {
 // nothing, although it has the same table.
 func promotableRoles(s bench) {
 	s.realServers()
-	clone := []string{site, "sync_interface=eth0", "sync_id=5", "CRM_meta_promoted_max=1", "warmup=2s"}
+	clone := []string{site, "sync_interface=eth0", "sync_id=5", "CRM_meta_promoted_max=1"}
 	for i, d := range []string{"dir1", "dir2"} {
 		s.does(0, d, "p"+strconv.Itoa(i+1), "start", clone...)
 		s.isTable(d, siteRules...)
@@ -246,7 +246,6 @@ func promotableRoles(s bench) {
 	s.eventually("the standby knows connections", func() bool {
 		return strings.Contains(s.in("dir2", "cat", "/proc/net/ip_vs_conn_sync"), "SYNC")
 	})
-	s.eventually("the standby is warm", func() bool { return s.status("p2").Warm })
 	s.in("dir2", "ipvsadm", "--stop-daemon", "backup")
 	s.eventually("the backup daemon is back", func() bool { return strings.Contains(s.in("dir2", "ipvsadm", "-L", "--daemon"), "backup") })
 	s.does(0, "dir1", "p1", "demote", clone...)

@@ -43,10 +43,8 @@ func powerCuts(s site) {
 	survived := 0
 	for range cuts {
 		s.ready()
-		s.oneByOne(url(vip, "80", "/"), 20) // of nothing it would be warm only at the end of its bound
-		s.warm()
 		old := s.active()
-		s.eventually("the cluster knows that the standby is warm", func() bool {
+		s.eventually("the cluster knows of the standby", func() bool {
 			_, err := s.run(s.webs[0], "cibadmin", "-Q", "--xpath", "//nvpair[@name='master-lvs' and @value='100']")
 			return err == nil
 		})
@@ -56,7 +54,7 @@ func powerCuts(s site) {
 		}
 		load := generate(url(vip, "80", "/"), s.Lab.Long(steady), s.Lab.Long(500*time.Millisecond))
 		slow := startDownload(url(vip, "80", "/slow"), slowFile, s.Lab.Long(2*time.Minute))
-		s.eventually("the download is known to the standby", func() bool { return s.synced(s.other(old)) })
+		s.eventually("the download is known to the standby", func() bool { return s.synced(s.other(old), slow) })
 		since := time.Now()
 		s.Take(old)
 		old.PowerCut()
@@ -111,8 +109,9 @@ func (s site) unfence() {
 }
 
 // synced says whether a standby knows an established connection.
-func (s site) synced(standby *lab.Node) bool {
-	return strings.Contains(s.sh(standby, "ipvsadm -Lnc"), "ESTABLISHED")
+func (s site) synced(standby *lab.Node, d *download) bool {
+	from, isConnected := d.from.Load().(string)
+	return isConnected && strings.Contains(s.sh(standby, "ipvsadm -Lnc"), "ESTABLISHED "+from+" ")
 }
 
 // webFaults: a web server fails in several ways. After checkTime, no connection may go to it. When

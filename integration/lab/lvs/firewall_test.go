@@ -152,7 +152,7 @@ func (s site) unharmed() {
 		return err == nil
 	})
 
-	kept := s.keepConnection()
+	kept := s.keepConnection(vip)
 	defer kept.CloseIdleConnections()
 	s.moved(vip)
 	if _, err := get(s.Context(), kept, url(vip, "80", "/")); err != nil {
@@ -161,7 +161,7 @@ func (s site) unharmed() {
 }
 
 // keepConnection returns a client that has a connection to the site, and opens no other.
-func (s site) keepConnection() *http.Client {
+func (s site) keepConnection(host string) *http.Client {
 	s.Helper()
 	var dialed atomic.Bool
 	client := &http.Client{Timeout: s.Lab.Long(calm), Transport: &http.Transport{
@@ -173,7 +173,7 @@ func (s site) keepConnection() *http.Client {
 		},
 	}}
 	for range 3 { // IPVS announces a connection to the standby with its third packet
-		_, err := get(s.Context(), client, url(vip, "80", "/"))
+		_, err := get(s.Context(), client, url(host, "80", "/"))
 		s.must(err)
 	}
 	return client

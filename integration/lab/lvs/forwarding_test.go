@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"os/exec"
 	"strings"
 	"time"
@@ -73,12 +74,18 @@ func (s site) weight(node string) int {
 // moved moves the site to the other director, where it must work too, and leaves it there.
 func (s site) moved(host string) {
 	s.Helper()
+	s.ready()
+	var kept *http.Client
+	s.behindTheStandby(func() { kept = s.keepConnection(host) })
 	s.withoutFailures("the other director by hand", func() []request { return s.move(host) })
+	if _, err := get(s.Context(), kept, url(host, "80", "/")); err != nil {
+		s.Errorf("a quiet connection has not survived: %v", err)
+	}
 }
 
 func (s site) move(host string) (bad []request) {
 	s.Helper()
-	s.warm()
+	s.ready()
 	old := s.promoted()
 	load := generate(url(host, "80", "/"), s.Lab.Long(steady), s.Lab.Long(calm))
 	since := time.Now()
@@ -89,7 +96,8 @@ func (s site) move(host string) (bad []request) {
 	if now := s.promoted(); now == old {
 		s.Errorf("%s is still the active director", old.Name)
 	}
-	s.table.add("  the other director by hand: failed / requests, outage", "%d / %d, %v", len(failed(all)), len(all), outage(all, since).Round(10*time.Millisecond))
+	s.table.add("  the other director by hand: failed / requests, outage, slowest", "%d / %d, %v, %v",
+		len(failed(all)), len(all), outage(all, since).Round(10*time.Millisecond), slowest(all))
 	return failed(all)
 }
 
@@ -149,7 +157,7 @@ func kinds(s site) {
 			ip daddr 10.77.0.100 tcp dport { 82, 83 } meta mark set 7; }; }'`)
 	}
 	s.services(fmt.Sprintf(siteServices, "") + `;
-		virtual tcp 10.77.0.100:81 scheduler=rr forward=dr persistent=60; check tcp interval=1s; real 10.77.0.13:81; real 10.77.0.14:81;
+		virtual tcp 10.77.0.100:81 scheduler=rr forward=dr persistent=120; check tcp interval=1s; real 10.77.0.13:81; real 10.77.0.14:81;
 		virtual udp 10.77.0.100:5300 scheduler=rr forward=dr; check none; real 10.77.0.13:5300; real 10.77.0.14:5300;
 		virtual fwmark 7 scheduler=rr forward=dr; check none; real 10.77.0.13; real 10.77.0.14`)
 	s.ready()
@@ -175,6 +183,17 @@ func kinds(s site) {
 	}
 	if marked[0].from == marked[1].from {
 		s.Errorf("ports 82 and 83 are not balanced as one service: answers by server: %v", shares(marked))
+	}
+	s.behindTheStandby(func() {
+		s.oneByOne(url(vip, "81", "/"), 1)
+		s.datagram("5300")
+		marked, err := net.Dial("tcp", net.JoinHostPort(vip, "82"))
+		s.must(err)
+		s.Cleanup(func() { marked.Close() })
+	})
+	if full() {
+		s.crowd("5300", 20000)
+		s.moved(vip)
 	}
 	s.services(fmt.Sprintf(siteServices, ""))
 	s.eventually("the services have gone", func() bool { return strings.Count(s.sh(s.active(), "ipvsadm -Sn"), "-A ") == 1 })

@@ -213,22 +213,11 @@ func (s site) promoted() (active *lab.Node) {
 // ready waits until one director is active with all its servers, and the other is the standby.
 func (s site) ready() {
 	s.Helper()
-	s.directing("an active director and a standby", func(control.Status) bool { return true })
-}
-
-// warm is like ready, and also waits until the standby knows the established connections.
-func (s site) warm() {
-	s.Helper()
-	s.directing("an active director and a warm standby", func(st control.Status) bool { return st.Warm })
-}
-
-func (s site) directing(what string, standby func(control.Status) bool) {
-	s.Helper()
-	s.eventually(what, func() bool {
+	s.eventually("an active director and a standby", func() bool {
 		roles := map[control.Role]int{}
 		for _, n := range s.directors {
 			st, err := s.status(n)
-			if err != nil || st.Problem != "" || !st.Ready || st.Role == control.Standby && !standby(st) {
+			if err != nil || st.Problem != "" || !st.Ready {
 				return false
 			}
 			roles[st.Role]++

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -174,13 +175,21 @@ func (s site) oneByOne(url string, times int) (all []request) {
 type download struct {
 	done chan struct{}
 	err  error
+	from atomic.Value // the client's address and port as a string, once it has connected
 }
 
 func startDownload(url string, want []byte, timeout time.Duration) *download {
 	d := &download{done: make(chan struct{})}
 	go func() {
 		defer close(d.done)
-		client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			if err == nil {
+				d.from.Store(conn.LocalAddr().String())
+			}
+			return conn, err
+		}
+		client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
 		resp, err := client.Get(url)
 		if err != nil {
 			d.err = err

@@ -13,10 +13,10 @@ import (
 
 	"systole/agents/client"
 	"systole/agents/footprint"
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
-	"systole/agents/ipvs/syncprobe"
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver/survey"
 	"systole/crm/service/lvs/directorstate"
@@ -90,7 +90,7 @@ func Collect(ctx context.Context, node string, q Questions) Facts {
 		if f.Services, err = services(); err != nil {
 			f.Error = err.Error()
 		}
-		if daemons, err := syncprobe.Daemons(); err != nil {
+		if daemons, err := connsync.Daemons(); err != nil {
 			f.Error = err.Error()
 		} else if len(daemons) > 0 {
 			f.Sync = &daemons[0]

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/kernel"
-	"systole/agents/ipvs/syncprobe"
 	"systole/agents/ipvs/table"
 	"systole/crm/service/inspect"
 )
@@ -56,11 +56,11 @@ func traceRequest(nodes []Facts) *TraceRequest {
 func (f *Facts) trace(ctx context.Context, q TraceRequest) (err error) {
 	var got TraceResult
 	if peers := q.SyncPeers[f.Node]; peers != nil && f.Sync != nil {
-		socket, err := syncprobe.Open(*f.Sync)
+		socket, err := connsync.Open(*f.Sync)
 		if err != nil {
 			return err
 		}
-		time.AfterFunc(syncprobe.Within, func() { socket.Close() })
+		time.AfterFunc(connsync.Within, func() { socket.Close() })
 		go socket.Send(f.Node)
 		got.Unsynced = !socket.Receives(peers...)
 	}

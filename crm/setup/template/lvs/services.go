@@ -217,3 +217,11 @@ func withOption(virtual, name, value string) string {
 	}
 	return strings.Replace(virtual, word(virtual, 2), word(virtual, 2)+" "+name+"="+value, 1)
 }
+
+// SyncID returns the ID of the IPVS sync daemons. It is the address's last byte, in which the pairs of one /24 network differ.
+func (v *Values) SyncID() uint8 {
+	if last := v.Address.As16()[15]; last != 0 {
+		return last
+	}
+	return 255 // a standby with ID 0 would accept every pair's connections
+}

@@ -10,9 +10,9 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// Before an address leaves, new connections are refused and handshakes under way end;
+// In a hold, new connections are refused and handshakes under way end;
 // what stands goes on, and afterwards the kernel is as it was.
-func TestQuiesce(t *testing.T) {
+func TestHold(t *testing.T) {
 	address := netip.MustParseAddr("192.0.2.10")
 	half := table.Connection{Virtual: netip.AddrPortFrom(address, 80), State: "SYN_RECV"}
 	whole := table.Connection{Virtual: netip.AddrPortFrom(address, 80), State: "ESTABLISHED"}
@@ -42,14 +42,14 @@ func TestQuiesce(t *testing.T) {
 					}
 					return []table.Connection{whole, other}, nil
 				}
-				d.must(control.Request{Do: control.Quiesce, Address: q.address})
+				d.must(control.Request{Do: control.Hold, Address: q.address})
 				if took := time.Since(began); took != q.waits {
 					t.Errorf("took %v, want %v", took, q.waits)
 				}
 				if got := d.setting("net/ipv4/vs/drop_packet"); got != q.dropped {
 					t.Errorf("drop_packet is %s, want %s", got, q.dropped)
 				}
-				time.Sleep(quiesceTime + maxPollInterval)
+				time.Sleep(longestHold + maxPollInterval)
 				synctest.Wait()
 				if drop, rate := d.setting("net/ipv4/vs/drop_packet"), d.setting("net/ipv4/vs/am_droprate"); drop != "0" || rate != "10" {
 					t.Errorf("drop_packet %s at rate %s afterwards, want 0 at 10", drop, rate)
@@ -59,34 +59,14 @@ func TestQuiesce(t *testing.T) {
 	}
 }
 
-func TestHandshakesAreAwaitedOncePerMove(t *testing.T) {
-	address := netip.MustParseAddr("192.0.2.10")
-	keep(t, func(d *desk) {
-		d.become(control.Active, shopSync)
-		d.connections = func() ([]table.Connection, error) {
-			return []table.Connection{{Virtual: netip.AddrPortFrom(address, 80), State: "SYN_RECV"}}, nil
-		}
-		for range 2 {
-			began := time.Now()
-			d.must(control.Request{Do: control.Hold, Address: address})
-			d.must(control.Request{Do: control.Quiesce, Address: address})
-			if took := time.Since(began); took != handshakeTimeout {
-				t.Errorf("a hold and a quiesce took %v, want %v", took, handshakeTimeout)
-			}
-			d.must(control.Request{Do: control.Admit, Address: address})
-			time.Sleep(quiesceTime)
-		}
-	})
-}
-
-// The role ends the quiet: a standby's kernel is as it was.
-func TestQuiesceEndsWithTheRole(t *testing.T) {
+// The role ends the hold: a standby's kernel is as it was.
+func TestHoldEndsWithTheRole(t *testing.T) {
 	keep(t, func(d *desk) {
 		d.put("net/ipv4/vs/am_droprate", "10")
 		d.put("net/ipv4/vs/drop_packet", "0")
 		d.become(control.Active, shopSync)
 		d.connections = func() ([]table.Connection, error) { return nil, nil }
-		d.must(control.Request{Do: control.Quiesce, Address: netip.MustParseAddr("192.0.2.10")})
+		d.must(control.Request{Do: control.Hold, Address: netip.MustParseAddr("192.0.2.10")})
 		d.must(control.Request{Do: control.SetRole, Role: control.Standby})
 		if got := d.setting("net/ipv4/vs/drop_packet"); got != "0" {
 			t.Errorf("drop_packet is %s on a standby, want 0", got)
@@ -95,11 +75,11 @@ func TestQuiesceEndsWithTheRole(t *testing.T) {
 }
 
 // Where the kernel has no such setting the director goes on as it is.
-func TestQuiesceWithoutTheSetting(t *testing.T) {
+func TestHoldWithoutTheSetting(t *testing.T) {
 	keep(t, func(d *desk) {
 		d.become(control.Active, shopSync)
 		d.connections = func() ([]table.Connection, error) { return nil, nil }
-		if st := d.must(control.Request{Do: control.Quiesce, Address: netip.MustParseAddr("192.0.2.10")}); st.Problem != "" {
+		if st := d.must(control.Request{Do: control.Hold, Address: netip.MustParseAddr("192.0.2.10")}); st.Problem != "" {
 			t.Error(st.Problem)
 		}
 	})

@@ -1,4 +1,4 @@
-package syncprobe
+package connsync
 
 import (
 	"net/netip"

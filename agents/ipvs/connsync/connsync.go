@@ -1,6 +1,9 @@
-// Package syncprobe tests whether IPVS sync messages get from one director to another, even while there is no traffic.
-// A probe is a sync message without connections, which the kernel ignores. The sender's name follows its header.
-package syncprobe
+// Package connsync speaks the protocol of the kernel's IPVS sync daemons, for what they do not do themselves: to send a whole
+// connection table, and to test whether messages arrive while there is no traffic.
+//
+// A message without connections is ignored by the kernel. The text after its header makes it a probe, which names its sender, or a
+// request for the table.
+package connsync
 
 import (
 	"context"
@@ -30,6 +33,7 @@ const (
 const (
 	idAt, sizeAt, countAt, versionAt = 1, 2, 4, 5
 	headerSize                       = 8
+	udpHeaderSize                    = 8
 )
 
 // Daemons returns the sync daemons that run on this machine. It does not load IPVS.
@@ -71,6 +75,17 @@ func Open(d table.Daemon) (*Socket, error) {
 }
 
 func join(fd int, d table.Daemon, device int) error {
+	// The daemon's own messages, which have connections, need not wake this process.
+	onlyTexts := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: udpHeaderSize + countAt},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: 0, Jf: 1},
+		{Code: unix.BPF_RET, K: maxMessage},
+		{Code: unix.BPF_RET, K: 0},
+	}
+	program := unix.SockFprog{Len: uint16(len(onlyTexts)), Filter: &onlyTexts[0]}
+	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err != nil {
+		return err
+	}
 	if d.Group.Is6() {
 		request := &unix.IPv6Mreq{Multiaddr: d.Group.As16(), Interface: uint32(device)}
 		return errors.Join(unix.BindToDevice(fd, d.Interface),
@@ -81,29 +96,42 @@ func join(fd int, d table.Daemon, device int) error {
 		unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_ADD_MEMBERSHIP, request))
 }
 
+// message returns a sync message with count connections in its body.
+func (s *Socket) message(count int, body []byte) []byte {
+	m := append(make([]byte, headerSize), body...)
+	m[idAt], m[countAt], m[versionAt] = s.id, byte(count), 1
+	binary.BigEndian.PutUint16(m[sizeAt:], uint16(len(m)))
+	return m
+}
+
+func (s *Socket) write(count int, body []byte) error {
+	_, err := s.WriteTo(s.message(count, body), net.UDPAddrFromAddrPort(s.Group))
+	return err
+}
+
 // Send repeats a probe until the socket is closed.
 func (s *Socket) Send(sender string) {
-	probe := append(make([]byte, headerSize), sender...)
-	probe[idAt], probe[versionAt] = s.id, 1
-	binary.BigEndian.PutUint16(probe[sizeAt:], uint16(len(probe)))
-	for ; ; time.Sleep(sendEvery) {
-		// Other errors are ignored: they affect the sync daemon's messages too, and the receiver reports the missing probes.
-		if _, err := s.WriteTo(probe, net.UDPAddrFromAddrPort(s.Group)); errors.Is(err, net.ErrClosed) {
-			return
-		}
+	// Other errors are ignored: they affect the sync daemon's messages too, and the receiver reports the missing probes.
+	for !errors.Is(s.write(0, []byte(sender)), net.ErrClosed) {
+		time.Sleep(sendEvery)
 	}
 }
 
 // Receives reports whether a probe arrives from one of the senders, with an ID that the daemon accepts.
 func (s *Socket) Receives(senders ...string) bool {
 	_ = s.SetReadDeadline(time.Now().Add(Within)) // if this fails, the read fails too
+	return s.await(senders...)
+}
+
+// await reports whether a message without connections arrives with one of the texts.
+func (s *Socket) await(texts ...string) bool {
 	for m := make([]byte, 512); ; {
 		n, _, err := s.ReadFrom(m)
 		if err != nil {
 			return false
 		}
-		isProbe := n > headerSize && m[countAt] == 0 && (s.id == 0 || s.id == m[idAt])
-		if isProbe && slices.Contains(senders, string(m[headerSize:n])) {
+		isText := n > headerSize && m[countAt] == 0 && (s.id == 0 || s.id == m[idAt])
+		if isText && slices.Contains(texts, string(m[headerSize:n])) {
 			return true
 		}
 	}

@@ -1,0 +1,82 @@
+package ipvs
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
+	"systole/agents/ipvs/kernel"
+	"systole/agents/ipvs/table"
+	"systole/resources"
+)
+
+// This file lets the requests of a director finish that cannot hand its connections to a standby.
+
+const (
+	// idleAfter is how long a connection must have been silent to count as idle.
+	idleAfter = 3 * time.Second
+	// answerTimeout bounds the wait for a director. The address moves in any case.
+	answerTimeout = time.Second
+	drainPoll     = 50 * time.Millisecond
+)
+
+// Drain prepares the planned stop of a virtual IP. Those of this machine's directors that cannot hand over hold back new
+// connections, and Drain waits for the connections in use. Call admit once the address has gone.
+func Drain(ctx context.Context, dir string, address netip.Addr) (admit func()) {
+	isPlanned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
+	ask := func(resource string, verb control.Verb) control.Status {
+		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
+		defer cancel()
+		st, _ := control.Ask(asking, control.Socket(dir, resource), control.Request{Do: verb, Address: address}) // empty on an error
+		return st
+	}
+	var holding []string
+	for _, resource := range control.Resources(dir) {
+		if !isPlanned() {
+			break
+		}
+		// One that holds already does so for an entrance, which has let the requests finish.
+		if st := ask(resource, control.Show); st.Role == control.Active && !canHandOver(st) && !st.Holding {
+			ask(resource, control.Hold)
+			holding = append(holding, resource)
+		}
+	}
+	if len(holding) > 0 {
+		awaitIdle(address, isPlanned)
+	}
+	return func() {
+		for _, resource := range holding {
+			ask(resource, control.Admit)
+		}
+	}
+}
+
+// canHandOver reports whether a director's connections can go on elsewhere. The translations of FULLNAT are not synchronised.
+func canHandOver(st control.Status) bool {
+	return len(st.Daemons) > 0 && !slices.ContainsFunc(st.Services, func(v director.Virtual) bool { return v.FullNAT != nil })
+}
+
+// awaitIdle waits until no connection of an address is in use, and for idleAfter at most.
+func awaitIdle(address netip.Addr, mayWait func() bool) {
+	k, err := kernel.Open()
+	if err != nil {
+		return // it forwards nothing
+	}
+	defer k.Close()
+	timeouts, err := k.Timeouts()
+	if err != nil {
+		return
+	}
+	isInUse := func(c table.Connection) bool {
+		silentFor := timeouts.TCP - c.Expires - time.Second // the kernel rounds down to seconds
+		return c.Virtual.Addr() == address && c.State == "ESTABLISHED" && silentFor < idleAfter
+	}
+	for end := time.Now().Add(idleAfter); time.Now().Before(end) && mayWait(); time.Sleep(drainPoll) {
+		if all, _ := kernel.Forwarded(); !slices.ContainsFunc(all, isInUse) { // without the table there is nothing to wait for
+			return
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package vip
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/frame"
+)
+
+// This file collects the packets that come for an address during a planned move, so that successor.go can pass them on. Otherwise
+// a visitor would wait for its own next SYN, which comes after 1, 3, 7, 15 and 31 s.
+
+const (
+	// maxCollectors bounds the addresses that are collected for at once, because every packet of the device passes their filters.
+	maxCollectors = 16
+	// maxCollected is the size of a socket's buffer, which is the queue. It has room for about 10,000 packets.
+	maxCollected = 8 << 20
+	// virtioHeader precedes each frame, and names the checksums and the segmentation that are still to be done.
+	virtioHeader = 10
+)
+
+// Waiting has the collectors of a node. The zero value is ready, and safe for concurrent use.
+type Waiting struct {
+	mu        sync.Mutex
+	unclaimed map[netip.Addr]*collector // those that no stop has taken over
+	open      []*collector
+}
+
+// Collect begins to collect the visitors of an address on this machine, because they are being held back ahead of its stop.
+func (w *Waiting) Collect(ip netip.Addr) {
+	p, there, _ := config{ip: ip}.locate()
+	if !there {
+		return
+	}
+	c := w.claim(ip, p)
+	if c == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.unclaimed == nil {
+		w.unclaimed = map[netip.Addr]*collector{}
+	}
+	w.unclaimed[ip] = c
+	c.expiry = time.AfterFunc(longestMove, func() { w.Discard(ip) })
+}
+
+// Discard undoes [Waiting.Collect], if the address has stayed.
+func (w *Waiting) Discard(ip netip.Addr) { w.release(w.takeUnclaimed(ip)) }
+
+func (w *Waiting) takeUnclaimed(ip netip.Addr) *collector {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c := w.unclaimed[ip]
+	if c != nil {
+		c.expiry.Stop()
+		delete(w.unclaimed, ip)
+	}
+	return c
+}
+
+// claim returns the collector of an address, which the caller must release. It returns nil if there can be none.
+func (w *Waiting) claim(ip netip.Addr, p attachPoint) *collector {
+	if c := w.takeUnclaimed(ip); c != nil {
+		return c
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.open) >= maxCollectors || !p.ethernet() {
+		return nil
+	}
+	c, err := openCollector(ip, p)
+	if err != nil {
+		return nil // the clients repeat their packets
+	}
+	w.open = append(w.open, c)
+	return c
+}
+
+// release closes a collector, which may be nil.
+func (w *Waiting) release(c *collector) {
+	if c == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.open = slices.DeleteFunc(w.open, func(other *collector) bool { return other == c })
+	go c.close()
+}
+
+// HasVisitors reports whether a visitor still waits for the next owner of an address.
+func (w *Waiting) HasVisitors() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.open, func(c *collector) bool {
+		nextLength, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // 0 after an error
+		return nextLength > 0 || c.wasRead.Load()
+	})
+}
+
+// collector is a packet socket that queues what is sent to one address.
+type collector struct {
+	*socket
+	ip      netip.Addr
+	layout  layout
+	expiry  *time.Timer // while it is unclaimed
+	wasRead atomic.Bool // packets have been taken from the queue
+}
+
+// layout has the offsets in an Ethernet frame with TCP, and without IP options.
+type layout struct{ etherType, protocolAt, addressAt, tcpAt uint32 }
+
+var (
+	layout4 = layout{unix.ETH_P_IP, 23, 30, 34}
+	layout6 = layout{frame.TypeIPv6, 20, 38, 54}
+)
+
+// These are offsets in the TCP header, and two of its flags.
+const (
+	portAt, flagsAt  = 2, 13
+	flagSYN, flagACK = 0x02, 0x10
+)
+
+// openCollector begins with the attempts to connect.
+func openCollector(ip netip.Addr, p attachPoint) (*collector, error) {
+	s, err := openSocket(p, 0)
+	if err != nil {
+		return nil, err
+	}
+	c := &collector{socket: s, ip: ip, layout: layout4}
+	if ip.Is6() {
+		c.layout = layout6
+	}
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, maxCollected) // a container keeps the usual size
+	everyProtocol := &unix.SockaddrLinklayer{Protocol: unix.ETH_P_ALL << 8, Ifindex: s.index}
+	if err := errors.Join(
+		c.setFilter(c.forAddress(), c.opensConnection()),
+		unix.SetsockoptInt(s.fd, unix.SOL_PACKET, unix.PACKET_VNET_HDR, 1),
+		unix.Bind(s.fd, everyProtocol),
+	); err != nil {
+		go s.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// collectAll adds the packets of open connections, and datagrams. Call it once this machine no longer handles them.
+func (c *collector) collectAll() { _ = c.setFilter(c.forAddress()) } // the old filter stays after an error
+
+// require is the part of a filter that drops a packet unless load yields value.
+func require(value uint32, load ...bpf.Instruction) []bpf.Instruction {
+	return append(load, bpf.JumpIf{Val: value, SkipTrue: 1}, bpf.RetConstant{})
+}
+
+func (c *collector) forAddress() []bpf.Instruction {
+	const etherTypeAt = 12
+	program := slices.Concat(
+		require(unix.PACKET_HOST, bpf.LoadExtension{Num: bpf.ExtType}),
+		require(c.layout.etherType, bpf.LoadAbsolute{Off: etherTypeAt, Size: 2}))
+	at := c.layout.addressAt
+	for word := range slices.Chunk(c.ip.AsSlice(), 4) {
+		program = append(program, require(binary.BigEndian.Uint32(word), bpf.LoadAbsolute{Off: at, Size: 4})...)
+		at += 4
+	}
+	return program
+}
+
+func (c *collector) opensConnection() []bpf.Instruction {
+	flags := bpf.LoadAbsolute{Off: c.layout.tcpAt + flagsAt, Size: 1}
+	return slices.Concat(
+		require(unix.IPPROTO_TCP, bpf.LoadAbsolute{Off: c.layout.protocolAt, Size: 1}),
+		require(flagSYN, flags, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: flagSYN | flagACK}))
+}
+
+// maxFrame has room for a frame that the kernel has merged from several.
+const maxFrame = 1 << 17
+
+func (c *collector) setFilter(parts ...[]bpf.Instruction) error {
+	raw, err := bpf.Assemble(append(slices.Concat(parts...), bpf.RetConstant{Val: maxFrame}))
+	if err != nil {
+		return err
+	}
+	var code []unix.SockFilter
+	for _, i := range raw {
+		code = append(code, unix.SockFilter{Code: i.Op, Jt: i.Jt, Jf: i.Jf, K: i.K})
+	}
+	return unix.SetsockoptSockFprog(c.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]})
+}
+
+// takeQueued empties the queue, and sorts the frames by the TCP port to which they connect. All others have port 0.
+// It waits for a moment for those that clients have sent before they heard of the next owner.
+func (c *collector) takeQueued() map[uint16][][]byte {
+	byPort, buf := map[uint16][][]byte{}, make([]byte, maxFrame)
+	for end, size := time.Now().Add(probeTimeout), 0; size < 2*maxCollected; {
+		b, _ := c.receive(end, buf)
+		if b == nil {
+			break
+		}
+		c.wasRead.Store(true)
+		port := c.portOpenedBy(b[virtioHeader:])
+		byPort[port] = append(byPort[port], slices.Clone(b))
+		size += len(b)
+	}
+	return byPort
+}
+
+func (c *collector) portOpenedBy(b []byte) uint16 {
+	if len(b) <= int(c.layout.tcpAt+flagsAt) || b[c.layout.protocolAt] != unix.IPPROTO_TCP {
+		return 0
+	}
+	if tcp := b[c.layout.tcpAt:]; tcp[flagsAt]&(flagSYN|flagACK) == flagSYN {
+		return binary.BigEndian.Uint16(tcp[portAt:])
+	}
+	return 0
+}
+
+// resend sends frames to another machine, as a router would: only their MAC addresses change.
+func (c *collector) resend(frames [][]byte, from, to net.HardwareAddr) {
+	const burst = 64 // fewer than a socket's send buffer and a NIC's ring have room for
+	for i, b := range frames {
+		copy(b[virtioHeader:], to)
+		copy(b[virtioHeader+len(to):], from)
+		_ = c.send(b) // the client repeats what is lost
+		if i%burst == burst-1 {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
