@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/table"
 )
@@ -13,7 +14,7 @@ import (
 
 // syncGroup is the part of connsync.Socket that the reconciler uses. Tests replace it.
 type syncGroup interface {
-	SendTable([]table.Connection, []table.Entry) error
+	SendTable([]table.Connection, []table.Entry, connsync.Pace) error
 	RequestTable()
 	OnRequest(func())
 	Close() error
@@ -72,12 +73,12 @@ func (k *reconciler) leaveGroup() {
 
 func (k *reconciler) answerStandby() {
 	if k.record.Role == control.Active {
-		k.group.Go(k.prepareTable())
+		k.group.Go(k.prepareTable(connsync.Careful))
 	}
 }
 
 // prepareTable returns a function that sends the connections of this director's services. It may run in another goroutine.
-func (k *reconciler) prepareTable() (send func()) {
+func (k *reconciler) prepareTable(pace connsync.Pace) (send func()) {
 	group := k.joined.syncGroup
 	if group == nil {
 		return func() {}
@@ -86,7 +87,7 @@ func (k *reconciler) prepareTable() (send func()) {
 	services = slices.DeleteFunc(services, func(e table.Entry) bool { return !slices.Contains(k.record.Owned, e.Key) })
 	return func() {
 		all, err := k.connections()
-		if err := errors.Join(servicesErr, err, group.SendTable(all, services)); err != nil {
+		if err := errors.Join(servicesErr, err, group.SendTable(all, services, pace)); err != nil {
 			k.events.add("the connections could not be sent to the other director: " + err.Error())
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/table"
 )
@@ -20,7 +21,7 @@ func (g fakeGroup) note(what string) {
 	g.exchanged = append(g.exchanged, what)
 }
 
-func (g fakeGroup) SendTable([]table.Connection, []table.Entry) error {
+func (g fakeGroup) SendTable([]table.Connection, []table.Entry, connsync.Pace) error {
 	g.note("table")
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"systole/agents/check"
 	"systole/agents/check/runner"
 	"systole/agents/ipvs/config"
+	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/table"
@@ -393,7 +394,8 @@ func (k *reconciler) setRole(r control.Role) error {
 	}
 	k.reconcile(time.Now())
 	if before == control.Active && r == control.Standby {
-		k.prepareTable()() // the successor is promoted only after this
+		sendTable := k.prepareTable(connsync.Hurried)
+		sendTable() // the successor is promoted only after this
 	}
 	if k.status.Problem != "" {
 		return errors.New(k.status.Problem)

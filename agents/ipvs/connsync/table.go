@@ -1,6 +1,7 @@
 package connsync
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net/netip"
 	"slices"
@@ -25,6 +26,14 @@ const (
 	burst = 32
 )
 
+// Pace is the pause after each burst of messages. A busy receiver loses those that come too fast.
+type Pace time.Duration
+
+const (
+	Hurried Pace = Pace(2 * time.Millisecond)  // while visitors wait: about 400,000 connections a second
+	Careful Pace = Pace(50 * time.Millisecond) // about 18,000
+)
+
 // RequestTable asks the active director for its connections.
 func (s *Socket) RequestTable() {
 	for range requestTries {
@@ -46,8 +55,9 @@ func (s *Socket) OnRequest(answer func()) {
 	}
 }
 
-// SendTable sends those connections and persistence templates that belong to the services.
-func (s *Socket) SendTable(connections []table.Connection, services []table.Entry) error {
+// SendTable sends those connections and persistence templates that belong to the services. It reorders connections.
+func (s *Socket) SendTable(connections []table.Connection, services []table.Entry, pace Pace) error {
+	sortNewestFirst(connections) // the kernel's daemon has not sent those yet, and the first messages find an empty buffer
 	routes := routesOf(services)
 	var entries [][]byte
 	for _, c := range connections {
@@ -66,10 +76,21 @@ func (s *Socket) SendTable(connections []table.Connection, services []table.Entr
 		}
 		entries = entries[count:]
 		if sent%burst == 0 {
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Duration(pace))
 		}
 	}
 	return nil
+}
+
+// sortNewestFirst sorts by the time of the last packet, which sets a connection's timer to the timeout of its state.
+func sortNewestFirst(connections []table.Connection) {
+	timeouts := map[string]time.Duration{}
+	for _, c := range connections {
+		timeouts[c.State] = max(timeouts[c.State], c.Expires)
+	}
+	slices.SortFunc(connections, func(a, b table.Connection) int {
+		return cmp.Compare(timeouts[a.State]-a.Expires, timeouts[b.State]-b.Expires)
+	})
 }
 
 // route is a real server of a service. The kernel's list of connections shows neither the mark nor the forwarding method.
