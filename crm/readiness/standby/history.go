@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/crm/problem"
 	"systole/crm/readiness/usage"
 	"systole/crm/view/lists"
 )
@@ -107,6 +108,22 @@ type history struct {
 	Addresses map[string]addressHistory // by resource
 	// Switched has the attributes of the fence devices with which this node has switched a machine.
 	Switched map[string]string
+	// LastRun has the problems that were open when the daemon ended.
+	LastRun lastRun `json:",omitzero"`
+}
+
+// lastRun carries problems over a reload. The cluster's history does so too, but learns of a problem only after some seconds.
+type lastRun struct {
+	Ended    time.Time
+	Problems []problem.Problem
+}
+
+// openProblems returns the problems, unless more time has passed than a reload and the first round of checks take.
+func (r lastRun) openProblems() []problem.Problem {
+	if time.Since(r.Ended).Abs() > time.Minute {
+		return nil
+	}
+	return r.Problems
 }
 
 // historyFile is safe for concurrent use. Without a path, it keeps the history only in memory.
@@ -125,7 +142,7 @@ func (f *historyFile) update(change func(*history)) history {
 	if f.saved == nil {
 		f.saved = f.load()
 	}
-	next := history{Addresses: maps.Clone(f.saved.Addresses), Switched: maps.Clone(f.saved.Switched)}
+	next := history{Addresses: maps.Clone(f.saved.Addresses), Switched: maps.Clone(f.saved.Switched), LastRun: f.saved.LastRun}
 	change(&next)
 	if !reflect.DeepEqual(next, *f.saved) {
 		f.saved = &next
@@ -157,7 +174,7 @@ func (f *historyFile) load() *history {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.warn(err)
 	}
-	loaded := history{Addresses: map[string]addressHistory{}, Switched: map[string]string{}}
+	loaded := history{Addresses: map[string]addressHistory{}, Switched: map[string]string{}, LastRun: h.LastRun}
 	maps.Copy(loaded.Addresses, h.Addresses)
 	maps.Copy(loaded.Switched, h.Switched)
 	return &loaded

@@ -83,6 +83,7 @@ type Checker struct {
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
 	history    *historyFile
+	lastRun    lastRun // never changes
 	attempts   sync.WaitGroup
 
 	// Only the standby rounds use these.
@@ -112,8 +113,9 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
 	warn := func(err error) { cfg.Log.Warn("cannot keep the history of the checks", "err", err) }
+	file := &historyFile{path: cfg.HistoryFile, warn: warn}
 	return &Checker{cfg: cfg, lastDataSearch: &dataSearch{}, requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
-		history:   &historyFile{path: cfg.HistoryFile, warn: warn},
+		history: file, lastRun: file.update(func(*history) {}).LastRun,
 		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
 }
 
@@ -130,9 +132,13 @@ func (c *Checker) inherited(g group) []problem.Problem {
 	if c.assigned[g].Load() {
 		return nil
 	}
-	return lists.Filter(c.cfg.Announced(), func(p problem.Problem) bool {
+	announced := lists.Filter(c.cfg.Announced(), func(p problem.Problem) bool { return p.SeenBy == c.cfg.Node })
+	unannounced := lists.Filter(c.lastRun.openProblems(), func(p problem.Problem) bool {
+		return !slices.ContainsFunc(announced, func(q problem.Problem) bool { return q.ID() == p.ID() })
+	})
+	return lists.Filter(slices.Concat(announced, unannounced), func(p problem.Problem) bool {
 		key, ours := readiness.KeyOf(p)
-		return ours && p.SeenBy == c.cfg.Node && g.has(key.Check)
+		return ours && g.has(key.Check)
 	})
 }
 
@@ -152,6 +158,9 @@ func (c *Checker) Run(ctx context.Context) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+		if open := c.Problems(); len(open) > 0 || c.lastRun.Problems != nil {
+			c.history.update(func(h *history) { h.LastRun = lastRun{time.Now(), open} })
+		}
 		loops.Wait()
 		c.attempts.Wait()
 	}()

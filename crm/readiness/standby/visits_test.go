@@ -1,6 +1,8 @@
 package standby
 
 import (
+	"context"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"net/url"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"systole/agents/client"
+	"systole/crm/problem"
 	"systole/crm/readiness"
 	"systole/crm/readiness/usage"
 	"systole/resources/servers"
@@ -147,4 +150,23 @@ func TestOutageOutlastsARestart(t *testing.T) {
 			t.Error("the outage goes on although clients are served")
 		}
 	})
+}
+
+func TestUnannouncedOutageOutlastsAReload(t *testing.T) {
+	cfg := Config{Node: "a", HistoryFile: filepath.Join(t.TempDir(), "checks.json"), Log: slog.New(slog.DiscardHandler),
+		Announced: func() []problem.Problem { return nil }}
+	before, id := New(cfg), checkID{Key: readiness.Key{Check: readiness.Reachable, Resource: "vip"}}
+	before.assign(addressChecks, map[checkID]string{id: "vip"})
+	before.results.record(readiness.Finding{Key: id.Key, Node: "a"}.With(readiness.Faulty, "status 502"), userRequest)
+	ended, end := context.WithCancel(t.Context())
+	end()
+	before.Run(ended)
+
+	after := New(cfg)
+	if open := after.Problems(); len(open) != 1 || open[0].Severity != problem.Critical {
+		t.Errorf("before the first round: %v", open)
+	}
+	if after.assign(addressChecks, map[checkID]string{id: "vip"}); !after.results.get(id).isOutage() {
+		t.Error("the first round has ended the outage without a result")
+	}
 }
