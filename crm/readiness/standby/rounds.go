@@ -90,6 +90,11 @@ func (c *Checker) loop(ctx context.Context, requests <-chan roundRequest, maxBac
 		case !hasSettled:
 			continue
 		}
+		if checked == nil {
+			// After a reload the node has its lease before it has replayed its log. A round on that CIB would forget every
+			// address, with its history and its problems.
+			c.cfg.CatchUp(ctx)
+		}
 		checked = current
 		c.recoverPanic(func() { round(ctx, why) })
 		notBefore = began.Add(min(backoffFactor*time.Since(began), maxBackoff))

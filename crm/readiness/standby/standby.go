@@ -143,7 +143,8 @@ func (c *Checker) inherited(g group) []problem.Problem {
 }
 
 func (c *Checker) assign(g group, titles map[checkID]string) {
-	c.results.assign(c.cfg.Node, g.has, titles, c.inherited(g))
+	// The first round may have seen an old CIB, so a check that is assigned later still gets its problem from before a reload.
+	c.results.assign(c.cfg.Node, g.has, titles, slices.Concat(c.lastRun.openProblems(), c.inherited(g)))
 	c.assigned[g].Store(true)
 }
 

@@ -93,7 +93,8 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, HasLease: func() bool { return true }, Gate: &Gate{},
-			Peers: &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
+			CatchUp: func(context.Context) {},
+			Peers:   &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
 			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },
 			Lookup: func(resources.AgentID) (resources.Agent, error) { return m, nil }, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -168,7 +169,6 @@ func (m *machine) operate(d time.Duration) {
 
 // check is "crm health --check".
 func (m *machine) check() []Report {
-	m.cfg.CatchUp = func(context.Context) {}
 	m.cfg.Workers = func() []string { return []string{"b"} }
 	return m.Everywhere(m.t.Context())
 }

@@ -166,6 +166,7 @@ func TestUnannouncedOutageOutlastsAReload(t *testing.T) {
 	if open := after.Problems(); len(open) != 1 || open[0].Severity != problem.Critical {
 		t.Errorf("before the first round: %v", open)
 	}
+	after.assign(addressChecks, nil) // on a CIB that has not been replayed yet
 	if after.assign(addressChecks, map[checkID]string{id: "vip"}); !after.results.get(id).isOutage() {
 		t.Error("the first round has ended the outage without a result")
 	}
