@@ -16,7 +16,7 @@ type XPath struct{ expr *xpath.Expr }
 const MaxXPath = 64 << 10
 
 // MaxXPathSteps bounds the work of one evaluation, because a client's expression is evaluated on every node. It counts moves
-// through the tree. Four million take a second or two; //tag[@id='x'] takes four per element of the document, //*[@id='x'] ten.
+// through the tree. Four million take a second or two; //tag[@id='x'] takes up to eight per element of the document.
 const MaxXPathSteps = 4_000_000
 
 // CompileXPath reads an expression; the error carries [exit.DataErr].
@@ -49,7 +49,7 @@ func (x *XPath) find(root *Element, maxSteps int) (found []Path, err error) {
 			found, err = nil, exit.Errorf(exit.DataErr, "XPath %q: %v", clip([]byte(x.expr.String())), r)
 		}
 	}()
-	start := &navigator{stack: []ancestor{{e: document(root)}}, attr: noAttr, movesLeft: &maxSteps}
+	start := &navigator{stack: []ancestor{{e: document(root)}}, attr: noAttr, movesLeft: &maxSteps, numbers: map[place]uint64{}}
 	switch v := x.expr.Evaluate(start).(type) {
 	case *xpath.NodeIterator:
 		for v.MoveNext() {
@@ -81,10 +81,11 @@ func document(root *Element) *Element { return New("").WithChildren(root) }
 // navigator implements xpath.NodeNavigator, the XPath library's cursor, for a tree of Elements. Elements have no parent pointers,
 // so it keeps a stack of the ancestors. An element's text is presented as its first child.
 type navigator struct {
-	stack     []ancestor // from the document down; never empty
-	attr      int        // index of the attribute it is on, or noAttr
-	onText    bool       // on the text of the innermost element
-	movesLeft *int       // moves that this cursor and its copies may still make
+	stack     []ancestor       // from the document down; never empty
+	attr      int              // index of the attribute it is on, or noAttr
+	onText    bool             // on the text of the innermost element
+	movesLeft *int             // moves that this cursor and its copies may still make
+	numbers   map[place]uint64 // shared with its copies too
 }
 
 type ancestor struct {
@@ -103,6 +104,33 @@ func (n *navigator) step() {
 }
 
 func (n *navigator) current() *Element { return n.stack[len(n.stack)-1].e }
+
+// place is a node's position below the node with the number parent. A text has the index -1, and attributes have lower ones.
+type place struct {
+	parent uint64
+	index  int
+}
+
+// Identity implements xpath.NodeIdentity. Without it the library counts a node's earlier siblings, which takes quadratic time.
+func (n *navigator) Identity() (number uint64) {
+	descend := func(index int) {
+		at := place{number, index}
+		if n.numbers[at] == 0 {
+			n.numbers[at] = uint64(len(n.numbers)) + 1
+		}
+		number = n.numbers[at]
+	}
+	for _, s := range n.stack[1:] {
+		descend(s.i)
+	}
+	switch {
+	case n.attr != noAttr:
+		descend(-2 - n.attr)
+	case n.onText:
+		descend(-1)
+	}
+	return number
+}
 
 // path leads from the root element to where the cursor is.
 func (n *navigator) path() Path {

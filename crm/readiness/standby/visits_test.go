@@ -39,8 +39,8 @@ func TestRequestsAt(t *testing.T) {
 	}{
 		"each site":           {web(80), nil, "", []string{"http://192.0.2.10/", "http://shop.example.org/"}},
 		"with TLS":            {web(443), nil, "", []string{"https://shop.example.org/"}},
-		"a named page":        {web(443), []url.URL{{Path: "/up"}}, "", []string{"https://shop.example.org/up"}},
-		"no page":             {web(443), []url.URL{}, "", []string{"tls://shop.example.org:443"}},
+		"client-page=/up":     {web(443), []url.URL{{Path: "/up"}}, "", []string{"https://shop.example.org/up"}},
+		"client-page=none":    {web(443), []url.URL{}, "", []string{"tls://shop.example.org:443"}},
 		"a site with monitor": {web(80), nil, "www.example.org", nil},
 		"a database":          {readiness.Port{Number: 5432, Certainty: readiness.Likely, Program: "postgres"}, nil, "", []string{"postgresql://192.0.2.10:5432"}},
 		"an unknown protocol": {readiness.Port{Number: 25, Certainty: readiness.Likely}, nil, "", nil},
