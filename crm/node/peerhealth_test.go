@@ -125,6 +125,7 @@ func TestCheckOfAnEarlierRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := fabric.New(1)
 		a, b := net.Attach("a:1", "a"), net.Attach("b:1", "b")
+		defer time.Sleep(time.Second) // the HTTP server lingers on a connection that it closes
 		defer a.Close()
 		defer b.Close()
 		go http.Serve(b.Listener(transport.ProtoRPC), http.NotFoundHandler())

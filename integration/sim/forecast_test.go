@@ -255,7 +255,7 @@ func (x *trial) host(s forecast.Service) string {
 }
 
 func (x *trial) compare(s forecast.Service, took time.Duration) {
-	if s.Verdict != forecast.Ready {
+	if s.Verdict != forecast.Ready && s.Verdict != forecast.Untested {
 		x.note(denied)
 		x.note(fmt.Sprint(denied, ": ", s.Cause.Reason))
 		if took > 0 {

@@ -63,12 +63,13 @@ func outcome(v *effective.View, s forecast.Service) string {
 	o := v.Options()
 	// Without fencing or a deadline, data is taken over only after the lost node has had time to stop its resources.
 	waitsForStops := len(v.Config.Nodes) > 2 || pair.Read(o).Takeover == pair.Everything && o.TakeoverDeadline() == 0
+	takesOver := s.Verdict == forecast.Ready || s.Verdict == forecast.Untested
 	switch {
 	case s.Cause.Reason == forecast.Policy:
 		return fmt.Sprintf("no takeover (%v). %s", s.Cause, s.Cause.Remedy())
-	case s.Verdict != forecast.Ready && s.To != "": // a node could run the service, but may not take it yet
+	case !takesOver && s.To != "": // a node could run the service, but may not take it yet
 		return fmt.Sprintf(`the takeover waits for "stonith_admin --confirm" (%v)`, s.Cause)
-	case s.Verdict != forecast.Ready:
+	case !takesOver:
 		return fmt.Sprintf("no takeover (%v)", s.Cause)
 	case len(s.Fencing) > 0:
 		return fmt.Sprintf("the takeover follows the fencing, which begins within %d s", seconds)
