@@ -80,7 +80,7 @@ func TestStreams(t *testing.T) {
 		{"pop3, hush", "pop3 timeout=100ms", hush, false, silent},
 
 		{"mysql", "mysql", say("\x0a\x00\x00\x00\x0a8.0.1\x00xxx"), true, "version 8.0.1"},
-		{"mysql as a user, short greeting", "mysql user=u", say("\x12\x00\x00\x00\x0a5\x00\x01\x00\x00\x0012345678\x00\xff\xf7"), false, "malformed packet"},
+		{"mysql as a user, short greeting", "mysql user=u", say("\x05\x00\x00\x00\x0a5\x00\x01\x00"), false, "malformed packet"},
 		{"mysql, full", "mysql", say("\x0b\x00\x00\x00\xff\x10\x04Too many"), false, "error 1040: Too many"},
 		{"mysql, other protocol", "mysql", say("SSH-2.0-x\r\n"), false, "not a MySQL server: it"},
 		{"mysql, hush", "mysql timeout=100ms", hush, false, silent},
