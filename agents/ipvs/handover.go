@@ -36,7 +36,7 @@ func (k *reconciler) exchangeTables() {
 	}
 	daemon := running[0] // as the kernel has it, with the default group and port
 	daemon.State = 0
-	if k.joined.daemon != daemon || k.missesTable { // the interface may have been made anew
+	if k.joined.daemon != daemon || k.missesTable { // the interface may have been recreated
 		k.leaveGroup()
 		k.joinGroup(daemon)
 	}

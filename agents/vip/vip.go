@@ -24,7 +24,7 @@ import (
 	"systole/agents/internal/drain"
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
-	"systole/agents/silence"
+	"systole/agents/netquery/silence"
 	"systole/resources"
 )
 

@@ -9,7 +9,7 @@ import (
 	"systole/agents/check"
 	"systole/agents/check/probe"
 	"systole/agents/netquery"
-	"systole/agents/silence"
+	"systole/agents/netquery/silence"
 	"systole/agents/vip"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"

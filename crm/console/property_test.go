@@ -24,6 +24,7 @@ import (
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/integration/scheduler/world"
+	_ "systole/integration/structure/seeded"
 )
 
 // manualsRoles are those of docs/security.md, and one that may do everything.

@@ -12,6 +12,7 @@ import (
 	"systole/integration/namespaces/console/chromium"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"
+	"systole/integration/waittest"
 )
 
 // shotsEnv names a directory for screenshots.
@@ -88,15 +89,10 @@ func (v visit) sh(script string) string {
 // until repeats a script until it succeeds.
 func (v visit) until(script string) {
 	v.Helper()
-	for began := time.Now(); ; time.Sleep(300 * time.Millisecond) {
-		out, err := v.try(script)
-		if err == nil {
-			return
-		}
-		if time.Since(began) > stepTimeout {
-			v.Fatalf("%s: %v\n%s", script, err, out)
-		}
-	}
+	v.must(waittest.Succeeds(stepTimeout, 300*time.Millisecond, func() error {
+		_, err := v.try(script)
+		return err
+	}))
 }
 
 func (v visit) eval(script string) {
