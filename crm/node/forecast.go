@@ -86,9 +86,11 @@ func (n *Node) Outage() (o forecast.Outage) {
 // Failover implements apiserver.Forecaster.
 func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
 	f, open := l.current(ctx)
+	// A node that has started without a leader has applied nothing. The list of members, which assess needs, would wait for that.
+	hasApplied := l.store.Snapshot().Index > 0
 	switch assess := l.view.cfg.Assess; {
 	case plain:
-	case assess == nil:
+	case assess == nil, !hasApplied:
 		f = f.Given(open)
 	default:
 		f = assess(ctx, f, open)
