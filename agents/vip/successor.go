@@ -128,7 +128,8 @@ func whenAccepting(ctx context.Context, port netip.AddrPort, send func()) {
 			send()
 			return
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil {
+		wasCutShort := ctx.Err() != nil || retry.TimeLeft(ctx) <= 0 // a dial notices the deadline before ctx does
+		if !errors.Is(err, syscall.ECONNREFUSED) && !wasCutShort {
 			sendOnce()
 		}
 		retry.Sleep(ctx, portCheckEvery-time.Since(began))
