@@ -21,7 +21,6 @@ import (
 
 	"systole/agents"
 	"systole/agents/controld"
-	"systole/agents/entrance"
 	"systole/agents/guard"
 	"systole/agents/mysql"
 	"systole/agents/netquery/silence"
@@ -57,7 +56,6 @@ import (
 	"systole/crm/service/inspect"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/service/lvs/doctor"
-	"systole/crm/service/lvs/drainorders"
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
@@ -375,12 +373,6 @@ func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, me
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
 	})
-}
-
-// visitors returns the server that forwards orders to drain a web entrance between nodes. It may be created before the agents.
-func (d *daemon) visitors(late *lateNode) drainorders.Server {
-	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
-	return drainorders.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
 }
 
 func (d *daemon) reloadResource(ctx context.Context, resource string) error {

@@ -5,13 +5,22 @@ import (
 	"slices"
 	"time"
 
+	"systole/agents/entrance"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
+	"systole/crm/service/lvs/drainorders"
 )
 
-// This file keeps a leaving daemon alive until it has passed its waiting visitors on to the next owners of its addresses.
+// This file looks after the visitors of a planned move: it connects the orders that hold them back, and keeps a leaving daemon
+// alive until it has passed them on.
 
-// visitorsTimeout bounds what that adds to a shutdown.
+// visitors returns the server that forwards orders to drain a web entrance between nodes. It may be created before the agents.
+func (d *daemon) visitors(late *lateNode) drainorders.Server {
+	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
+	return drainorders.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
+}
+
+// visitorsTimeout bounds what the waiting visitors add to a shutdown.
 const visitorsTimeout = 15 * time.Second
 
 func (d *daemon) awaitWaitingVisitors() {
