@@ -329,11 +329,13 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
 		Responders: d.pairNetwork().conflictingMACs, FullRunDir: d.fullRunDir,
 		SilentGateways: new(vip.Gateways).AreSilent,
+		Changed:        d.node.Changed,
 		HistoryFile:    filepath.Join(d.conf.ClusterDir, "checks.json"),
 		Data:           data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &drillrunner.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
-		RecordEvent: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
+		Changed: d.node.Changed, RecordEvent: d.node.Remember,
+		Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
@@ -526,7 +528,8 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.firewall.keepClean(ctx, d.log) })
 	wait.Go(func() { d.superviseSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
-	wait.Go(func() { restarter.Restarter{CIB: d.node.CIB, Backend: d.node.Backend(), Log: d.log}.Run(ctx) })
+	restarts := restarter.Restarter{CIB: d.node.CIB, Changed: d.node.Changed, Backend: d.node.Backend(), Log: d.log}
+	wait.Go(func() { restarts.Run(ctx) })
 	wait.Go(func() { d.handleSignals(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.checkAdvertised(); err != nil {

@@ -161,13 +161,23 @@ func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 // attributes that [command.AsWitness] has added, not an administrator's.
 func (h *host) markWitness(ctx context.Context) {
 	for wake.Next(ctx, voterInterval) {
-		for e := range h.cib().Section("nodes").Each("node") {
-			differs := e.Get("uname") == h.name && command.IsWitness(e) != h.witness
-			if differs && (h.witness || command.MadeWitness(e)) {
-				_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
-			}
+		changed := h.store.Snapshot().Next
+		if h.isWronglyMarked() {
+			_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
+		} else {
+			wake.On(ctx, changed)
 		}
 	}
+}
+
+func (h *host) isWronglyMarked() bool {
+	for e := range h.cib().Section("nodes").Each("node") {
+		differs := e.Get("uname") == h.name && command.IsWitness(e) != h.witness
+		if differs && (h.witness || command.MadeWitness(e)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Remove deletes a node from raft, and then from the CIB.

@@ -272,6 +272,9 @@ func (n *Node) Executor() *executor.Executor { return n.exec }
 // CIB returns the node's own copy of the CIB.
 func (n *Node) CIB() *cib.CIB { return n.cib() }
 
+// Changed returns a channel that is closed when that copy may have changed. Call it before [Node.CIB], to miss nothing.
+func (n *Node) Changed() <-chan struct{} { return n.store.Snapshot().Next }
+
 // Shown returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
 func (n *Node) Shown() *cib.CIB { return n.api.overview.local.shownCIB(n.store.Snapshot()) }
 

@@ -289,7 +289,8 @@ func (m *machine) start(first *cib.CIB) {
 		var beside sync.WaitGroup
 		running, ended := context.WithCancel(ctx)
 		if c.equip != nil { // only then are there commands to finish
-			beside.Go(func() { restarter.Restarter{CIB: n.CIB, Backend: n.Backend(), Log: nc.Log}.Run(running) })
+			restarts := restarter.Restarter{CIB: n.CIB, Changed: n.Changed, Backend: n.Backend(), Log: nc.Log}
+			beside.Go(func() { restarts.Run(running) })
 		}
 		err := n.Run(ctx)
 		ended()

@@ -17,6 +17,16 @@ func Next(ctx context.Context, interval time.Duration) bool {
 	return Sleep(ctx, now.Truncate(interval).Add(interval).Sub(now))
 }
 
+// On waits until a channel is ready. It returns false if ctx ended before.
+func On(ctx context.Context, ready <-chan struct{}) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-ready:
+		return true
+	}
+}
+
 // Doze is a [Sleep] that ends early, and returns true, when nudged is ready.
 func Doze(ctx context.Context, d time.Duration, nudged <-chan struct{}) bool {
 	if d <= 0 {

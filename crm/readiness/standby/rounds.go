@@ -66,8 +66,9 @@ func requestRound(requests chan<- roundRequest, why trigger) <-chan struct{} {
 func (c *Checker) loop(ctx context.Context, requests <-chan roundRequest, maxBackoff time.Duration, round func(context.Context, trigger)) {
 	var lastRoutine, lastRecheck, notBefore time.Time
 	var previous, checked *cib.CIB
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
+	timer := time.NewTimer(tick)
+	defer timer.Stop()
+	var changed <-chan struct{} // nil unless the loop is resting until the next recheck
 	for {
 		select {
 		case <-ctx.Done():
@@ -75,8 +76,12 @@ func (c *Checker) loop(ctx context.Context, requests <-chan roundRequest, maxBac
 		case r := <-requests:
 			c.serveRequests(ctx, r, requests, round)
 			continue
-		case <-ticker.C:
+		case <-changed:
+		case <-timer.C:
 		}
+		changed = nil
+		timer.Reset(tick)
+		nextChange := c.cfg.Changed()
 		why, began, current := cibChanged, time.Now(), c.cfg.CIB()
 		hasSettled := current == previous && current != checked // changed, then stable for one tick
 		previous = current
@@ -87,6 +92,10 @@ func (c *Checker) loop(ctx context.Context, requests <-chan roundRequest, maxBac
 			why, lastRoutine, lastRecheck = routine, began, began
 		case began.Sub(lastRecheck) >= recheckInterval:
 			why, lastRecheck = recheck, began
+		case current == checked:
+			changed = nextChange
+			timer.Reset(recheckInterval - began.Sub(lastRecheck))
+			continue
 		case !hasSettled:
 			continue
 		}

@@ -36,6 +36,8 @@ type Config struct {
 	SilentGateways func(context.Context, netip.Addr) bool
 	Node           string
 	CIB            func() *cib.CIB
+	// Changed returns a channel that is closed by the next change of the CIB.
+	Changed func() <-chan struct{}
 	// HistoryFile is where to keep what has worked before.
 	HistoryFile string
 	// CatchUp waits until CIB has the change that the user may just have made.

@@ -93,6 +93,7 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, HasLease: func() bool { return true }, Gate: &Gate{},
+			Changed: func() <-chan struct{} { return nil },
 			CatchUp: func(context.Context) {},
 			Peers:   &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
 			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },

@@ -30,6 +30,8 @@ type Conductor struct {
 	// RunDir is emptied by a boot.
 	RunDir string
 	CIB    func() *cib.CIB
+	// Changed returns a channel that is closed by the next change of the CIB.
+	Changed func() <-chan struct{}
 	// CatchUp waits until CIB has every committed change.
 	CatchUp func(context.Context)
 	Backend apiserver.Backend
@@ -60,8 +62,12 @@ func (c *Conductor) Run(ctx context.Context) {
 	defer c.shuttingDown.Store(true)
 	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
 	for wake.Next(ctx, cleanupInterval) {
+		changed := c.Changed()
 		before := c.CIB()
 		if !c.abandoned(before) {
+			if drill.Last(before.Root()).State != drill.InProgress { // a drill can be abandoned without a commit
+				wake.On(ctx, changed)
+			}
 			continue
 		}
 		after := drill.Pinned(before.Root(), nil) // pinning nothing removes the drill's constraints

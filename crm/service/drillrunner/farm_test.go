@@ -55,7 +55,8 @@ func TestDrillChecksTheWholeFarm(t *testing.T) {
 		"the director on b sends no visitors to a: no answer":                     {down: "a"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := run{Conductor: &Conductor{Backend: network, Clients: network, CIB: func() *cib.CIB { return doc }}}
+			current := func() *cib.CIB { return doc }
+			r := run{Conductor: &Conductor{Backend: network, Clients: network, CIB: current, Changed: never}}
 			found, err := r.checkFarm(t.Context(), drill.Services{{ID: "share", Node: "b", Members: []string{"share-ip"}}})
 			got := strings.Join(found, "; ")
 			if err != nil {

@@ -18,8 +18,10 @@ import (
 // This file has the steps of a drill that move services to their standby ("away") or back ("home"), and check them there.
 
 const (
-	// pollInterval is how often a move is polled, and so the precision of the measured interruptions.
-	pollInterval = 20 * time.Millisecond
+	// precision is the least time between two looks at a move, and so that of the measured interruptions.
+	precision = 20 * time.Millisecond
+	// askIdleEvery is how often the DC is asked whether it is still working on a service that is down.
+	askIdleEvery = time.Second
 	// stuckAfter is how long a moved service may stay down in an idle cluster. An agent may need time to raise its promotion score.
 	stuckAfter = 15 * time.Second
 	// minUptime is how long a service must stay up, to catch one that dies right after its start.
@@ -79,14 +81,18 @@ func (r *run) move(ctx context.Context, services drill.Services) (string, error)
 		return "", err
 	}
 	began := time.Now()
-	lastBusy := began
+	lastBusy, lastAsked := began, began
 	down := map[string]time.Duration{}
 	missing := services
-	err := r.watch(ctx, pollInterval, func(s *status.Status) (bool, error) {
+	err := r.follow(ctx, retryInterval, func(s *status.Status) (bool, error) {
 		for _, v := range missing {
 			down[v.ID] = time.Since(began)
 		}
 		missing = services.Missing(s)
+		if len(missing) > 0 && time.Since(lastAsked) < askIdleEvery {
+			return false, nil
+		}
+		lastAsked = time.Now()
 		if !r.idle(ctx) {
 			lastBusy = time.Now()
 			return false, nil
@@ -118,7 +124,7 @@ func (r *run) requireUp(ctx context.Context, services drill.Services) error {
 }
 
 func (r *run) idle(ctx context.Context) bool {
-	settled, err := r.Backend.Settle(ctx, 3*pollInterval)
+	settled, err := r.Backend.Settle(ctx, 3*precision)
 	return err == nil && settled.Settled
 }
 

@@ -63,6 +63,48 @@ func (dc *slowDC) catchUp(context.Context) {
 	}
 }
 
+func never() <-chan struct{} { return nil }
+
+// countingDC is busy until the service has arrived.
+type countingDC struct {
+	slowDC
+	arrived chan struct{}
+	asked   int
+}
+
+func (dc *countingDC) Settle(_ context.Context, timeout time.Duration) (api.Settled, error) {
+	dc.asked++
+	select {
+	case <-dc.arrived:
+		return api.Settled{Settled: true}, nil
+	case <-time.After(timeout):
+		return api.Settled{}, nil
+	}
+}
+
+func TestMoveWaitsForTheCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dc := &countingDC{arrived: make(chan struct{})}
+		before, after := webOn(t, "a"), webOn(t, "b")
+		const startTakes = 8110 * time.Millisecond
+		time.AfterFunc(startTakes, func() { close(dc.arrived) })
+		current := func() *cib.CIB {
+			select {
+			case <-dc.arrived:
+				return after
+			default:
+				return before
+			}
+		}
+		changed := func() <-chan struct{} { return dc.arrived }
+		r := run{Conductor: &Conductor{Backend: dc, CatchUp: dc.catchUp, CIB: current, Changed: changed}}
+		_, err := r.move(t.Context(), drill.Services{{ID: "web", Node: "b", Members: []string{"web"}}})
+		if late := r.longest - startTakes; err != nil || late < 0 || late > 4*precision || dc.asked > 10 {
+			t.Errorf("measured %v, asked the DC %d times, error %v", r.longest, dc.asked, err)
+		}
+	})
+}
+
 func TestMoveIsJudgedByTheNewestStatus(t *testing.T) {
 	const stuck = "the cluster did not bring up web on b"
 	for _, row := range []struct {
@@ -78,7 +120,8 @@ func TestMoveIsJudgedByTheNewestStatus(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				dc := &slowDC{delay: row.delay, known: webOn(t, "a"), committed: webOn(t, row.endsOn)}
-				r := run{Conductor: &Conductor{Backend: dc, CatchUp: dc.catchUp, CIB: func() *cib.CIB { return dc.known }}}
+				known := func() *cib.CIB { return dc.known }
+				r := run{Conductor: &Conductor{Backend: dc, CatchUp: dc.catchUp, CIB: known, Changed: never}}
 				_, err := r.move(t.Context(), drill.Services{{ID: "web", Node: "b", Members: []string{"web"}}})
 				got := ""
 				if err != nil {

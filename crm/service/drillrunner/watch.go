@@ -13,11 +13,23 @@ import (
 	"systole/resources"
 )
 
-// This file polls the cluster during a drill, and detects new failures and lost nodes.
+// This file watches the cluster during a drill, and detects new failures and lost nodes.
 
 // watch polls the cluster until done returns true or an error. A new failure or the loss of a node also ends it with an error.
 func (r *run) watch(ctx context.Context, pause time.Duration, done func(*status.Status) (bool, error)) error {
+	return r.repeat(ctx, done, func(<-chan struct{}) bool { return wake.Sleep(ctx, pause) })
+}
+
+// follow is a watch that looks again after each change of the CIB, and after longestPause without one.
+func (r *run) follow(ctx context.Context, longestPause time.Duration, done func(*status.Status) (bool, error)) error {
+	return r.repeat(ctx, done, func(changed <-chan struct{}) bool {
+		return wake.Sleep(ctx, precision) && wake.Doze(ctx, longestPause, changed)
+	})
+}
+
+func (r *run) repeat(ctx context.Context, done func(*status.Status) (bool, error), wait func(<-chan struct{}) bool) error {
 	for {
+		changed := r.Changed()
 		s := r.status()
 		if err := r.newFailure(s); err != nil {
 			return err
@@ -25,7 +37,7 @@ func (r *run) watch(ctx context.Context, pause time.Duration, done func(*status.
 		if ok, err := done(s); ok || err != nil {
 			return err
 		}
-		if !wake.Sleep(ctx, pause) {
+		if !wait(changed) {
 			return context.Cause(ctx)
 		}
 	}

@@ -31,9 +31,13 @@ func (g *Guard) Run(ctx context.Context) {
 		if g.cfg.Node.Remaining() <= 0 && !g.cfg.Node.Departed() {
 			continue // the node's lease (its permission to run resources) has expired, so its CIB may be stale or empty
 		}
+		changed := g.cfg.Node.Changed()
 		wanted := g.wantedMounts("")
 		unchanged := reflect.DeepEqual(wanted, written)
 		if unchanged && time.Since(writtenAt) < rewriteInterval {
+			if len(g.services().guarded) == 0 { // then what runs here does not matter
+				wake.Doze(ctx, rewriteInterval-time.Since(writtenAt), changed)
+			}
 			continue
 		}
 		if !unchanged {

@@ -29,6 +29,7 @@ type Lookup = func(resources.AgentID) (resources.Agent, error)
 type Node interface {
 	resources.Lease
 	CIB() *cib.CIB
+	Changed() <-chan struct{}     // is closed by the next change of the CIB
 	CatchUp(context.Context)      // waits until CIB has every committed change
 	Manages(instance string) bool // false in maintenance, and for an unmanaged resource
 	Active() []*executor.Active   // the resources that the executor has on this node

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	pollEvery = time.Second
+	// minInterval is the least time between two checks of the configuration.
+	minInterval = time.Second
 	// commandsTurn lets a command that is still there see the stop, and go on by itself.
 	commandsTurn = time.Second
 	// idleTimeout ends the wait in a cluster that is never idle. A stop that has begun is completed all the same.
@@ -30,7 +31,9 @@ const (
 
 // Restarter runs in every daemon.
 type Restarter struct {
-	CIB     func() *cib.CIB
+	CIB func() *cib.CIB
+	// Changed returns a channel that is closed by the next change of the CIB.
+	Changed func() <-chan struct{}
 	Backend apiserver.Backend
 	Log     *slog.Logger
 }
@@ -39,9 +42,11 @@ type Restarter struct {
 func (r Restarter) Run(ctx context.Context) {
 	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
 	var unmarked *cib.Element // the last configuration in which there was nothing to do
-	for wake.Next(ctx, pollEvery) {
+	for wake.Next(ctx, minInterval) {
+		changed := r.Changed()
 		before := r.CIB()
 		if before.Configuration() == unmarked {
+			wake.On(ctx, changed)
 			continue
 		}
 		marks := restart.Marks(before.Configuration())

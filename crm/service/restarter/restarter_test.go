@@ -19,9 +19,10 @@ import (
 // cluster has one resource. It needs stopTakes to become idle, and 10 ms for a commit.
 type cluster struct {
 	apiserver.Backend
-	t   *testing.T
-	mu  sync.Mutex
-	cib *cib.CIB
+	t       *testing.T
+	mu      sync.Mutex
+	cib     *cib.CIB
+	changed wake.Bell
 }
 
 const stopTakes = 5 * time.Second
@@ -35,7 +36,7 @@ func startMarked(t *testing.T) *cluster {
 	}
 	c := &cluster{t: t, cib: first}
 	c.mark()
-	go Restarter{CIB: c.current, Backend: c, Log: slog.New(slog.DiscardHandler)}.Run(t.Context())
+	go Restarter{CIB: c.current, Changed: c.changed.Wait, Backend: c, Log: slog.New(slog.DiscardHandler)}.Run(t.Context())
 	return c
 }
 
@@ -51,6 +52,7 @@ func (c *cluster) apply(op cib.Op, expected *cib.Version) error {
 	next, err := c.cib.Apply([]cib.Op{op}, expected, cib.Stamp{})
 	if err == nil {
 		c.cib = next
+		c.changed.Ring()
 	}
 	return err
 }
