@@ -353,6 +353,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
+			standby.ServedAdminPath: d.standby.ServedHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),
 	})

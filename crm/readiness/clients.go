@@ -251,7 +251,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	var faults []string
 	var closed []Port
 	var openCommands []string
-	serverIsBroken := false
+	serverIsBroken, failsClients := false, false
 	addFault := func(remedy, format string, args ...any) {
 		faults = append(faults, fmt.Sprintf(format, args...))
 		f.Remedy = cmp.Or(f.Remedy, remedy)
@@ -270,11 +270,12 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
 		case o.Bound == nil:
 			serverIsBroken = true
+			failsClients = failsClients || o.Certainty == Declared // a script may start a guessed server with the address
 			addFault("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
 		case !o.CoversAddress:
 			addFault(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
 		case o.Fault != "":
-			serverIsBroken = true
+			serverIsBroken, failsClients = true, true
 			addFault("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
 		}
 	}
@@ -286,7 +287,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		f.Remedy = strings.TrimSuffix(openPorts(closed, s.Node)+". "+f.Remedy, ". ")
 	}
 	if serverIsBroken { // a drill would send the clients to that server
-		f.Command = "crm health --check"
+		f.Command, f.FailsClients = "crm health --check", failsClients
 		f.Remedy += fmt.Sprintf(`, then run %q. If clients do not use that port, list theirs in place of "none" in "crm resource meta %s set %s none".`,
 			f.Command, a.Resource, ClientPorts)
 		return f

@@ -98,6 +98,8 @@ type Finding struct {
 	Confirmed bool `json:",omitempty"`
 	// PortIsOpen is true if a [Reachable] check has seen an open port, and nothing more.
 	PortIsOpen bool `json:",omitempty"`
+	// FailsClients is true if a [Ports] check has seen the standby's server fail a request, or lack a declared port.
+	FailsClients bool `json:",omitempty"`
 	// At is when the check has ended.
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.
@@ -114,6 +116,12 @@ func (f Finding) With(v Verdict, detail string) Finding {
 	f.Verdict = v
 	f.Detail = fmt.Sprintf("%.*s", maxDetailRunes, strings.TrimSuffix(display.Folded(detail), "."))
 	return f
+}
+
+// IsSound reports whether the check has come to a result that is no fault.
+func (f Finding) IsSound() bool {
+	_, faulty := f.Problem()
+	return f.Verdict.Concludes() && !faulty
 }
 
 // String describes what was checked where, and the detail: "the files of web on b: no answer from a in time".

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/control/pair"
 	"systole/crm/model"
+	"systole/crm/score"
 	"systole/crm/status"
 	"systole/resources"
 )
@@ -23,11 +24,13 @@ type Mirror struct {
 
 // Disk is one node's side of a mirror. See [resources.MirrorFact] for Unverified and Apart.
 type Disk struct {
-	Node       string
-	Promoted   bool
-	HasScore   bool
-	Unverified bool
-	Apart      time.Time
+	Node     string
+	Promoted bool
+	HasScore bool
+	// InSync is true if the disk is up to date and connected. Syncing is true if only its peer has all the data.
+	InSync, Syncing bool
+	Unverified      bool
+	Apart           time.Time
 }
 
 // Mirrors returns the mirrors that run on some node.
@@ -44,16 +47,29 @@ func (c *Cluster) Mirrors() (all []Mirror) {
 			m.Holder = pair.Holder(c.s.Source.Child("configuration"), m.Name, m.Clone)
 			all = append(all, m)
 		}
-		all[at].add(&c.s.Nodes[r.Active[0]], r.Role == status.RolePromoted)
+		all[at].add(&c.s.Nodes[r.Active[0]], r.Role == status.RolePromoted, c.ev.Params(r.Index, r.Active[0]))
 	}
 	return all
 }
 
-func (m *Mirror) add(n *status.Node, promoted bool) {
+func (m *Mirror) add(n *status.Node, promoted bool, params map[string]string) {
+	text := n.Attributes[m.ScoreAttribute()]
+	points, _ := score.Parse(text)
+	syncing, inSync := scoresOf(params)
 	m.Disks = append(m.Disks, Disk{
-		Node: n.Name, Promoted: promoted, HasScore: n.Attributes[m.ScoreAttribute()] != "",
+		Node: n.Name, Promoted: promoted, HasScore: text != "",
+		InSync: points >= inSync, Syncing: text != "" && points == syncing && syncing < inSync,
 		Unverified: n.Attributes[resources.MirrorUnverified.Attribute(m.Name)] != "", Apart: timeOf(n, m.Name, resources.MirrorApart),
 	})
+}
+
+// scoresOf returns two of the four promotion scores by which the agent grades a disk.
+func scoresOf(params map[string]string) (syncing, inSync score.Score) {
+	var consistent, withoutPeer score.Score
+	if _, err := fmt.Sscan(params["adjust_master_score"], &consistent, &syncing, &withoutPeer, &inSync); err != nil {
+		return 10, 10000 // the agent's defaults
+	}
+	return syncing, inSync
 }
 
 func timeOf(n *status.Node, mirror string, fact resources.MirrorFact) time.Time {
@@ -126,8 +142,9 @@ func (m Mirror) takeoverNote(d Disk, gone string) string {
 	return fmt.Sprintf(`The data is not taken over: the mirror %s has no complete copy on %s; see "crm health".`, m.Name, d.Node)
 }
 
-// MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer. The destinations count too,
-// because the scheduler would postpone such a move, and so it is not part of m.
+// MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer, or that would lose the peer
+// from which it is being copied. The destinations count too, because the scheduler would postpone such a move, and so it is
+// not part of m.
 func (c *Cluster) MirrorBlockers(m Move, destinations []Destination) (all []Blocker) {
 	for _, mirror := range c.Mirrors() {
 		for _, d := range mirror.Disks {
@@ -135,9 +152,20 @@ func (c *Cluster) MirrorBlockers(m Move, destinations []Destination) (all []Bloc
 				return to.Node == d.Node && c.needs(to.Resource, mirror.Primitive)
 			})
 			isTarget := isSentHere || slices.Contains(m.Starts[d.Node], mirror.Primitive)
-			if isTarget && d.Unverified && !d.Promoted {
-				all = append(all, Blocker{Fatal, fmt.Sprintf(`the disk of the mirror %s on %s may be stale, `+
-					`and has yet to be compared with its peer (see "crm health")`, mirror.Name, d.Node)})
+			losesSource := !slices.ContainsFunc(mirror.Disks, func(other Disk) bool {
+				return !other.Syncing && !slices.Contains(m.Stops[other.Node], mirror.Primitive)
+			})
+			flaw := ""
+			switch {
+			case !isTarget, d.Promoted:
+			case d.Unverified:
+				flaw = "may be stale, and has yet to be compared with its peer"
+			case d.Syncing && losesSource:
+				flaw = "has not caught up yet"
+			}
+			if flaw != "" {
+				text := fmt.Sprintf(`the disk of the mirror %s on %s %s (see "crm health")`, mirror.Name, d.Node, flaw)
+				all = append(all, Blocker{Weight: Fatal, Text: text})
 			}
 		}
 	}

@@ -45,6 +45,18 @@ func TestMovesOntoAnUnverifiedDisk(t *testing.T) {
 	}
 }
 
+func TestStandbyWhileTheMirrorCatchesUp(t *testing.T) {
+	for onB, isRefused := range map[string]bool{"master-disk=10000": false, "master-disk=10": true, "": true} {
+		before := mirrored(t, "10000", onB, "")
+		after := mirrored(t, "10000", onB, "node 1: a attributes master-disk=10000 standby=on")
+		m, blockers := PredictMove(before.s.Source, after.s.Source, before.s.Now)
+		blockers = append(blockers, before.MirrorBlockers(m, nil)...)
+		if (len(blockers) == 1 && blockers[0].Weight == Fatal) != isRefused || !isRefused && blockers != nil {
+			t.Errorf("with %q: %v", onB, blockers)
+		}
+	}
+}
+
 func TestTakeoverNotes(t *testing.T) {
 	const (
 		apart = ` drbd-r0-apart="2030-01-02T03:04:05Z"`

@@ -34,6 +34,8 @@ const (
 type Blocker struct {
 	Weight Weight
 	Text   string
+	// OneWay is true if the target has a newer release of a server that owns data, or may have.
+	OneWay bool `json:",omitempty"`
 }
 
 // Nodes returns the nodes on which the move starts or stops something.
@@ -93,40 +95,53 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 
 func providesService(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
-// outageBlocker returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if the
-// stop is evidently intended: no other node may run them, or the user has put all their nodes in standby. It is not fatal either
-// if another node is available for a promotion, because the agent may yet give that node a promotion score.
+// outageBlocker returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if
+// they belong to their node, and another node stays in service. It is not fatal either if another node is available for a
+// promotion, because the agent may yet give that node a promotion score.
 func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker {
 	var names, reasons []string
-	var absent []*status.Node // the nodes that they leave, and those that cannot take over
 	hasStandby, mayBePromoted := false, false
+	designed := c.withoutManualConstraints() // a forgotten ban does not make a service belong to one node
 	for _, r := range lost {
 		names = append(names, c.s.Resources[c.s.Top(r.Index)].ID)
-		for _, name := range c.nodesFor(r) {
-			n, _ := after.s.Node(name)
+		for _, name := range designed.nodesFor(&designed.s.Resources[r.Index]) {
 			if name == c.s.NameOf(r.Active[0]) {
-				absent = append(absent, n)
 				continue
 			}
 			hasStandby = true
+			n, _ := after.s.Node(name)
 			if why := whyUnavailable(n); why != "" {
 				reasons = append(reasons, name+" is "+why)
-				absent = append(absent, n)
-			} else if r.Promotable {
+			} else if r.Promotable && !isRunningMirror(r) { // a disk that could be promoted has its score already
 				mayBePromoted = true
 			}
 		}
 	}
-	blocker := Blocker{Harmful, joinSorted(names) + " would stop, because no other node can take over (" + cmp.Or(joinSorted(reasons), `see "crm health"`) + ")"}
-	allPutInStandby := reasons != nil && !slices.ContainsFunc(absent, notPutInStandby)
-	if hasStandby && !mayBePromoted && !allPutInStandby {
+	why := cmp.Or(joinSorted(reasons), `see "crm health"`)
+	blocker := Blocker{Weight: Harmful, Text: joinSorted(names) + " would stop, because no other node can take over (" + why + ")"}
+	if hasStandby && !mayBePromoted || !after.hasAvailableNode() {
 		blocker.Weight = Fatal
 	}
 	return blocker
 }
 
-// notPutInStandby reports whether the user has not put the node in standby. A standby caused by on-fail=standby does not count.
-func notPutInStandby(n *status.Node) bool { return !cib.True(n.Attributes["standby"]) }
+// withoutManualConstraints returns the cluster without its moves and bans. Resources keep their indexes.
+func (c *Cluster) withoutManualConstraints() *Cluster {
+	conf := c.s.Source.Child("configuration")
+	constraints := conf.Child("constraints")
+	if constraints == nil || !slices.ContainsFunc(constraints.Children(), model.ByHand) {
+		return c
+	}
+	kept := constraints.WithChildren(slices.DeleteFunc(slices.Clone(constraints.Children()), model.ByHand)...)
+	replaced := func(parent, old, with *cib.Element) *cib.Element {
+		return parent.ReplaceChild(slices.Index(parent.Children(), old), with)
+	}
+	return Read(replaced(c.s.Source, conf, replaced(conf, constraints, kept)), c.s.Now)
+}
+
+func (c *Cluster) hasAvailableNode() bool {
+	return slices.ContainsFunc(c.s.Nodes, func(n status.Node) bool { return whyUnavailable(&n) == "" })
+}
 
 func joinSorted(words []string) string { return strings.Join(lists.SortedSet(words), ", ") }
 
@@ -226,7 +241,8 @@ func (c *Cluster) AddSwitch(m *Move, to Destination) []Blocker {
 	case slices.Contains(d.Replicas, to.Node):
 		m.Starts[to.Node] = append(m.Starts[to.Node], id)
 	default:
-		return []Blocker{{Fatal, fmt.Sprintf(`%s is not ready to be promoted on %s: it is not running there (see "crm health")`, id, to.Node)}}
+		text := fmt.Sprintf(`%s is not ready to be promoted on %s: it is not running there (see "crm health")`, id, to.Node)
+		return []Blocker{{Weight: Fatal, Text: text}}
 	}
 	return nil
 }

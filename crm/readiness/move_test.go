@@ -17,10 +17,11 @@ location never vip -inf: c
 `
 	const leaves = "node 1: a attributes standby=on"
 	for state, want := range map[string]string{
-		"":                                "map[b:[vip]] []",
-		"node 2: b attributes standby=on": "map[] [{harmful vip would stop, because no other node can take over (b is in standby)}]",
-		"location only vip -inf: b":       `map[] [{harmful vip would stop, because no other node can take over (see "crm health")}]`,
-		"location there vip 200: b":       "map[] []",
+		"":                                      "map[b:[vip]] []",
+		"node 2: b attributes standby=on":       "map[] [{fatal vip would stop, because no other node can take over (b is in standby) false}]",
+		"location only vip -inf: b":             `map[] [{harmful vip would stop, because no other node can take over (see "crm health") false}]`,
+		"location cli-ban-vip-on-b vip -inf: b": `map[] [{fatal vip would stop, because no other node can take over (see "crm health") false}]`,
+		"location there vip 200: b":             "map[] []",
 	} {
 		before := running(t, site+state, "")
 		m, blockers := PredictMove(before.s.Source, running(t, site+state, leaves).s.Source, before.s.Now)
@@ -35,7 +36,7 @@ location never vip -inf: c
 	}
 }
 
-func TestOnlyStandbyOfEveryNodeIsAMeantOutage(t *testing.T) {
+func TestLastMachineIsFatal(t *testing.T) {
 	const (
 		site = `primitive vip ocf:systole:IPaddr2 op monitor interval=10s on-fail=standby
 location home vip 100: a
@@ -50,16 +51,16 @@ location home vip 100: a
 		state  string
 		events []simulate.Change
 		change string
-		want   Weight
 	}{
-		"the last node":                 {b + c, nil, a, Harmful},
-		"all at once":                   {"", nil, a + b + c, Harmful},
-		"c was then shut down":          {b + c, down, a, Harmful},
-		"c had failed before":           {b + c, failed, a, Harmful},
-		"c is offline":                  {b, down, a, Fatal},
-		"c is in standby for a failure": {b, failed, a, Fatal},
-		"c is in maintenance":           {b + "node 3: c attributes maintenance=true", nil, a, Fatal},
-		"a ban":                         {b + c, nil, "location cli-ban-vip-on-a vip -inf: a", Fatal},
+		"the last node":                 {b + c, nil, a},
+		"all at once":                   {"", nil, a + b + c},
+		"c was then shut down":          {b + c, down, a},
+		"c had failed before":           {b + c, failed, a},
+		"c is offline":                  {b, down, a},
+		"c is in standby for a failure": {b, failed, a},
+		"c is in maintenance":           {b + "node 3: c attributes maintenance=true", nil, a},
+		"no other node may run it":      {b + c + "location only vip rule -inf: #uname ne a", nil, a},
+		"a ban":                         {b + c, nil, "location cli-ban-vip-on-a vip -inf: a"},
 	} {
 		before, after := running(t, site+test.state, ""), running(t, site+test.state, test.change)
 		was, _, err := simulate.Inject(before.s.Source, test.events, before.s.Now)
@@ -67,8 +68,8 @@ location home vip 100: a
 			t.Fatal(err)
 		}
 		is := was.WithChildren(after.s.Source.Child("configuration"), was.Child("status"))
-		if _, got := PredictMove(was, is, before.s.Now); len(got) != 1 || got[0].Weight != test.want {
-			t.Errorf("%s: got %v, want one blocker that is %s", name, got, test.want)
+		if _, got := PredictMove(was, is, before.s.Now); len(got) != 1 || got[0].Weight != Fatal {
+			t.Errorf("%s: got %v, want one fatal blocker", name, got)
 		}
 	}
 }

@@ -76,6 +76,29 @@ func (p primitiveState) healthy() bool {
 	return slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (!r.Failed || r.FailureIgnored) })
 }
 
+// servingNodes returns the nodes on which a healthy instance has clients. Of a promotable clone, only a promoted one has.
+func (p primitiveState) servingNodes() (names []string) {
+	for _, r := range p.instances {
+		if r.IsActive() && (!r.Failed || r.FailureIgnored) && (!r.Promotable || r.Role == status.RolePromoted) {
+			names = append(names, p.s.NameOf(r.Active[0]))
+		}
+	}
+	return names
+}
+
+// failuresOn returns the fail count on one node.
+func (p primitiveState) failuresOn(node string) int64 {
+	if len(p.instances) == 0 {
+		return 0
+	}
+	n, known := p.s.Node(node)
+	if !known {
+		return 0
+	}
+	count, _ := p.s.Evaluator().FailCount(p.instances[0].Index, n.Index, true, false, nil)
+	return int64(count)
+}
+
 // disabled reports whether the primitive has target-role=Stopped, or is no longer configured.
 func (p primitiveState) disabled() bool {
 	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool {

@@ -15,12 +15,18 @@ import (
 
 // Blockers simulates a change, and has the nodes check their part in it. With intendsOutage, a service that would run nowhere is none.
 func Blockers(ctx context.Context, src *source.Source, change inquiry.Case, intendsOutage bool, destinations ...readiness.Destination) []readiness.Blocker {
+	return Check(ctx, src, change, Predict(ctx, src, change, intendsOutage, destinations...))
+}
+
+// Predict returns what a change would start and stop, and the blockers that follow from the CIB alone.
+func Predict(ctx context.Context, src *source.Source, change inquiry.Case, intendsOutage bool, destinations ...readiness.Destination) inquiry.Prediction {
 	predicted, err := source.Ask(ctx, src, inquiry.Move, change, struct{}{})
 	switch {
 	case exit.Of(err) == exit.InsufficientPriv: // the commit will say so
-		return nil
+		return inquiry.Prediction{}
 	case err != nil:
-		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the change was not checked: " + source.Message(err)}}
+		unchecked := readiness.Blocker{Weight: readiness.Unknown, Text: "the change was not checked: " + source.Message(err)}
+		return inquiry.Prediction{Blockers: []readiness.Blocker{unchecked}}
 	}
 	move, blockers := predicted.Move, predicted.Blockers
 	if intendsOutage {
@@ -30,18 +36,38 @@ func Blockers(ctx context.Context, src *source.Source, change inquiry.Case, inte
 	for _, to := range destinations {
 		blockers = append(blockers, cluster.AddSwitch(&move, to)...)
 	}
-	return slices.Concat(cluster.MirrorBlockers(move, destinations), blockers, AskNodes(ctx, src, move))
+	for _, byNode := range []map[string][]string{move.Starts, move.Stops} {
+		for _, primitives := range byNode {
+			slices.Sort(primitives) // so that predictions can be compared
+		}
+	}
+	return inquiry.Prediction{Move: move, Blockers: slices.Concat(cluster.MirrorBlockers(move, destinations), blockers)}
+}
+
+// Check adds what the nodes find to the blockers of a prediction.
+func Check(ctx context.Context, src *source.Source, change inquiry.Case, p inquiry.Prediction) []readiness.Blocker {
+	found, isAnswered := askNodes(ctx, src, p.Move)
+	if !isAnswered {
+		found[0].OneWay = readiness.Read(change.Before, change.Now).MayConvertData(p.Move, p.Move.Nodes()...)
+	}
+	return slices.Concat(p.Blockers, found)
 }
 
 // AskNodes has the nodes on which a move starts or stops something check that now.
 func AskNodes(ctx context.Context, src *source.Source, move readiness.Move) []readiness.Blocker {
+	found, _ := askNodes(ctx, src, move)
+	return found
+}
+
+// askNodes returns one blocker that says so if the daemon has not answered.
+func askNodes(ctx context.Context, src *source.Source, move readiness.Move) (_ []readiness.Blocker, isAnswered bool) {
 	client, err := src.Client()
 	if err != nil || len(move.Nodes()) == 0 {
-		return nil
+		return nil, true
 	}
 	found, err := standby.Blockers(ctx, client, move)
 	if err != nil {
-		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}
+		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}, false
 	}
-	return found
+	return found, true
 }

@@ -201,6 +201,8 @@ type Change struct {
 	Expect *cib.Version
 	// Client names the program, Comment says why; both go to the history.
 	Client, Comment string
+	// Serialize makes [Source.Update] raise the version even if only the status changes, so that other updates start again.
+	Serialize bool
 	// DryRun validates the change without committing it.
 	DryRun bool
 	// Notice, if not nil, receives the daemon's warning about a change that it has committed.
@@ -286,6 +288,9 @@ func (s *Source) Update(ctx context.Context, c Change, edit func(root *cib.Eleme
 		v := before.Version()
 		patch.Source, patch.Target = nil, nil
 		c.Ops, c.Expect = []cib.Op{{Kind: cib.OpPatch, Data: patch.XML()}}, &v
+		if c.Serialize {
+			c.Ops = append(c.Ops, cib.Op{Kind: cib.OpBump})
+		}
 		_, _, err = s.Write(ctx, c)
 		if exit.Of(err) != exit.Old {
 			return before, after, err

@@ -130,6 +130,7 @@ func configureLoad(ctx context.Context, c *Call) error {
 	if err := e.draft.Load(string(doc), mode); err != nil {
 		return exit.With(exit.DataErr, WithInputName(args[1], err))
 	}
+	c.keepNodeStates(e, before)
 	if mode == clitext.LoadUpdate && hasKeepOptions(string(doc)) {
 		c.keepClusterOptions(e, before)
 	}
@@ -149,12 +150,14 @@ func (sh *Shell) loadXML(e *editSession, doc []byte, mode clitext.LoadMode) erro
 	if err != nil {
 		return err
 	}
-	hasServices, hasDevices := verify.InUse(e.root())
+	before := e.root()
+	hasServices, hasDevices := verify.InUse(before)
 	updatesClusterInUse := mode == clitext.LoadUpdate && (hasServices || hasDevices)
 	if err := e.draft.LoadXML(root, mode); err != nil {
 		return err
 	}
 	e.imported = true
+	sh.keepNodeStates(e, before)
 	sh.applyImportStep(e, oldcib.Programs)
 	if oldcib.FromHeartbeat(old) && !updatesClusterInUse { // a cluster in use keeps its own takeover options
 		sh.applyImportStep(e, oldcib.Takeover)

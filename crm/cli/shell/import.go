@@ -169,6 +169,7 @@ func loadImported(ctx context.Context, c *Call, config importer.Config) error {
 		c.edit = nil
 		return exit.With(exit.DataErr, err)
 	}
+	c.keepNodeStates(e, e.base.Root())
 	err = c.commit(ctx, c.opts.force)
 	c.edit = nil
 	return err

@@ -87,53 +87,49 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// setNodeFlag returns a command that sets an attribute, such as standby, on nodes. goalMakers give each node's goals for -w.
-func setNodeFlag(comment, name, value string, goalMakers ...func(node string) goal.Goal) func(context.Context, *Call) error {
+// flagTargets returns the nodes that the arguments [NODE…] [reboot|forever] or --all name, and leaves only them in Args.
+func (c *Call) flagTargets(ctx context.Context) (nodes []string, untilReboot bool, _ error) {
+	if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
+		untilReboot, c.Args = c.Args[n-1] == "reboot", c.Args[:n-1]
+	}
+	if all, _ := c.Flags.GetBool("all"); all {
+		if len(c.Args) > 0 {
+			return nil, false, NotWithAll(c.Args[0])
+		}
+		base, err := c.Source.Read(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		c.Args = nodeNames(base.Root())
+	}
+	nodes, err := c.nodesNamed(ctx)
+	return nodes, untilReboot, err
+}
+
+// withNodeFlag sets a permanent attribute of some nodes.
+func (c *Call) withNodeFlag(root *cib.Element, nodes []string, name, value string) (*cib.Element, error) {
+	for _, node := range nodes {
+		n, err := mustBeNode(root, node)
+		if err != nil {
+			return nil, err
+		}
+		root = change.SetNodeAttribute(root, n, name, value, c.Now())
+	}
+	return root, nil
+}
+
+// setNodeFlag returns a command that sets an attribute, such as maintenance, on nodes.
+func setNodeFlag(comment, name, value string) func(context.Context, *Call) error {
 	return func(ctx context.Context, c *Call) error {
-		lifetime := ""
-		if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
-			lifetime, c.Args = c.Args[n-1], c.Args[:n-1]
-		}
-		if all, _ := c.Flags.GetBool("all"); all {
-			if len(c.Args) > 0 {
-				return NotWithAll(c.Args[0])
-			}
-			base, err := c.Source.Read(ctx)
-			if err != nil {
-				return err
-			}
-			c.Args = nodeNames(base.Root())
-		}
-		nodes, err := c.nodesNamed(ctx)
+		nodes, untilReboot, err := c.flagTargets(ctx)
 		if err != nil {
 			return err
 		}
-		var goals []goal.Goal
-		for _, goalFor := range goalMakers {
-			goals = append(goals, goal.AllOf(&nodes, goalFor))
+		if untilReboot {
+			return c.setUntilReboot(ctx, nodes, name, value)
 		}
-		edit := func(root *cib.Element) (*cib.Element, error) {
-			for _, node := range nodes {
-				n, err := mustBeNode(root, node)
-				if err != nil {
-					return nil, err
-				}
-				root = change.SetNodeAttribute(root, n, name, value, c.Now())
-			}
-			return root, nil
-		}
-		if name == "standby" && cib.True(value) { // the resources will move off the nodes
-			if err := c.precheckMove(ctx, edit); err != nil {
-				return err
-			}
-		}
-		if lifetime == "reboot" && c.opts.dryRun {
-			return c.previewStatusChange(ctx, attributeEntries(nodes, record.AttrChange{Name: name, Value: value})...)
-		}
-		if lifetime == "reboot" {
-			return c.runAndAwait(ctx, func() error { return c.setTransient(ctx, nodes, name, value) }, goals...)
-		}
-		p := proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, goals: goals}
+		edit := func(root *cib.Element) (*cib.Element, error) { return c.withNodeFlag(root, nodes, name, value) }
+		p := proposal{Change: source.Change{Client: "crm " + comment}, edit: edit}
 		if !cib.True(value) { // see clearNodeFlag
 			p.afterwards = func(root *cib.Element) *cib.Element {
 				return applied(root, attributeEntries(nodes, record.AttrChange{Name: name, Delete: true}))
@@ -142,6 +138,14 @@ func setNodeFlag(comment, name, value string, goalMakers ...func(node string) go
 		_, err = c.store(ctx, c.Source, p)
 		return err
 	}
+}
+
+// setUntilReboot is [Call.setTransient] with --dry-run and -w.
+func (c *Call) setUntilReboot(ctx context.Context, nodes []string, name, value string, goals ...goal.Goal) error {
+	if c.opts.dryRun {
+		return c.previewStatusChange(ctx, attributeEntries(nodes, record.AttrChange{Name: name, Value: value})...)
+	}
+	return c.runAndAwait(ctx, func() error { return c.setTransient(ctx, nodes, name, value) }, goals...)
 }
 
 // attributeEntries returns the log entries that change a transient attribute of some nodes.
@@ -158,15 +162,23 @@ func (c *Call) setTransient(ctx context.Context, nodes []string, name, value str
 	if err != nil {
 		return err
 	}
-	s := status.Unpack(base.Root(), c.Now())
-	for _, n := range nodes {
-		_, err := mustBeNode(base.Root(), n)
-		if _, known := s.Node(n); !known && err != nil { // a remote node need not be configured
-			return err
-		}
+	if err := c.mustBeKnown(base.Root(), nodes); err != nil {
+		return err
 	}
 	for _, n := range nodes {
 		if err := c.runTool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", name, "-v", value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mustBeKnown is [mustBeNode] for a transient attribute, for which a remote node need not be configured.
+func (c *Call) mustBeKnown(root *cib.Element, nodes []string) error {
+	s := status.Unpack(root, c.Now())
+	for _, n := range nodes {
+		_, err := mustBeNode(root, n)
+		if _, known := s.Node(n); !known && err != nil {
 			return err
 		}
 	}

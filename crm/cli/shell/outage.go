@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"slices"
+	"time"
 
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
@@ -10,6 +11,9 @@ import (
 )
 
 // This file warns before a node is stopped or leaves the cluster, if services would stop without it.
+
+// precheckTimeout keeps a cluster without quorum from making the user wait twice.
+const precheckTimeout = 5 * time.Second
 
 // outageWarnings returns a warning if services would stop without the nodes. No nodes means this node. If the daemon does not answer
 // it returns none, because that must not keep a node from being stopped.

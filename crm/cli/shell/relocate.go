@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"systole/crm/admin/change"
@@ -65,17 +66,14 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		}
 		return next, err
 	}
-	var destinations []readiness.Destination
+	m := plannedMove{what: "the ban of " + r.Resource, undoCommand: "crm resource clear " + r.Resource}
 	if !ban {
-		destinations = []readiness.Destination{{Resource: r.Resource, Node: r.Node}}
-	}
-	if !r.Force {
-		if err := c.precheckMove(ctx, edit, destinations...); err != nil {
-			return err
-		}
+		m.what = "the move of " + r.Resource
+		m.destinations = []readiness.Destination{{Resource: r.Resource, Node: r.Node}}
 	}
 	goalChecked := false // crm -w checks the goal only after the commit, so an error then leaves the constraint in place
-	err = c.update(ctx, "resource move", edit, func(s *status.Status) []string {
+	m.Client, m.edit, m.unchecked = "crm resource move", edit, r.Force
+	m.goals = append(m.goals, func(s *status.Status) []string {
 		goalChecked = true
 		hasLeft, hasArrived := goal.NotRunningOn(r.Resource, result.Banned), goal.MovedTo(r.Resource, r.Node)
 		if missed := hasLeft(s); missed != nil || ban {
@@ -83,11 +81,12 @@ func relocate(ctx context.Context, c *Call, ban bool) error {
 		}
 		return hasArrived(s)
 	})
+	err = c.commitMove(ctx, m)
 	until := "until you run crm resource clear " + r.Resource
 	if !result.Until.IsZero() {
 		until = "until " + result.Until.UTC().Format(change.UntilFormat)
 	}
-	if err != nil && goalChecked {
+	if err != nil && goalChecked && !errors.Is(err, errUndone) {
 		return fmt.Errorf("%w\nthe constraint stays in place %s", err, until)
 	}
 	if err != nil || c.opts.dryRun {

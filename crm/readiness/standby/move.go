@@ -63,16 +63,19 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	in := c.newInspector()
 	concerns := in.cluster.Concerns(m, in.Node)
 	unfinished := "" // why a check has no result
+	mayBeOneWay := false
 	promotion, ports := make(chan []readiness.Blocker, 1), make(chan []readiness.Blocker, 1)
 	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
-	for _, task := range in.tasks {
+	for _, task := range slices.Concat(in.tasks, in.cluster.SwitchTasks(m, in.Node)) {
 		switch {
 		case !concerns(task.Key, task.Peer):
 		case task.Check == readiness.Unmountable:
 			all = append(all, in.unmountBlockers(ctx, task)...)
 		default:
 			f := in.check(ctx, task)
+			lacksVersions := task.Check == readiness.Versions && (ctx.Err() != nil || f.Verdict == readiness.Unanswered)
+			mayBeOneWay = mayBeOneWay || lacksVersions && in.cluster.OwnsData(task.Resource)
 			if p, faulty := f.Problem(); ctx.Err() != nil {
 				unfinished = "it is busy, or its checks are slow"
 			} else if f.Verdict == readiness.Unanswered {
@@ -83,21 +86,34 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 		}
 	}
 	if unfinished != "" {
-		all = append(all, c.lastKnownBlockers(m, in.Node, unfinished)...)
+		lastKnown := c.lastKnownBlockers(m, in.Node, unfinished)
+		lastKnown[0].OneWay = mayBeOneWay
+		all = append(all, lastKnown...)
 	}
 	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
-// portBlockers reports the targets whose client ports seem closed. That is never certain, and so never fatal.
+// portBlockers reports the targets that may turn clients away. That is certain only if a target's server has just failed what
+// this node's has passed. A port that seems closed may be open for the virtual IP.
 func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
-	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // after an error these are the previous findings
+	began := time.Now()
+	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // after an error some are the previous findings
 	for _, f := range findings {
-		if p, faulty := f.Problem(); faulty && f.Check == readiness.Ports && slices.Contains(m.Starts[f.Peer], f.Resource) {
-			all = append(all, readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()})
+		p, faulty := f.Problem()
+		if !faulty || f.Check != readiness.Ports || !slices.Contains(m.Starts[f.Peer], f.Resource) {
+			continue
 		}
+		servedHere := slices.ContainsFunc(findings, func(own readiness.Finding) bool {
+			return own.Key == readiness.Key{Check: readiness.Reachable, Resource: f.Resource} && own.IsSound()
+		})
+		blocker := readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()}
+		if f.FailsClients && servedHere && !f.At.Before(began) {
+			blocker.Weight = readiness.Fatal
+		}
+		all = append(all, blocker)
 	}
 	return all
 }
@@ -114,9 +130,13 @@ func (in *inspector) blockerWeight(task readiness.Task, f readiness.Finding) rea
 }
 
 // lastKnownBlockers stands in for a node's unfinished checks with its open problems. These may be stale, so none is fatal.
+// The first blocker says that the node was not checked.
 func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Blocker {
-	all := []readiness.Blocker{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
-	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)
+	cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
+	all := []readiness.Blocker{
+		{Weight: readiness.Unknown, Text: node + " was not checked: " + why, OneWay: cluster.MayConvertData(m, node)},
+	}
+	concerns := cluster.Concerns(m, node)
 	for _, p := range c.cfg.Announced() {
 		key, ours := readiness.KeyOf(p)
 		if ours && p.SeenBy == node && slices.ContainsFunc(p.Nodes, func(peer string) bool { return concerns(key, peer) }) {

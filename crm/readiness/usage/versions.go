@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -109,7 +110,11 @@ func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ 
 }
 
 // Skew is how the software of two nodes differs, in words; "" where it does not.
-type Skew struct{ Packages, Binaries string }
+type Skew struct {
+	Packages, Binaries string
+	// MayBeNewer is false if all that differs on this node is known to be older.
+	MayBeNewer bool
+}
 
 // Skew compares this node's programs with those in there, the usage on the node named active. It skips programs missing here.
 func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, error) {
@@ -118,6 +123,7 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 		paths = append(paths, p.Path)
 	}
 	here, err := s.identify(ctx, slices.Clone(paths))
+	mayBeNewer := false
 	for _, own := range here {
 		i := slices.Index(paths, own.Path)
 		if i < 0 {
@@ -129,12 +135,26 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 		case own.Package != "" && theirs.Package != "":
 			if s.significantVersion(own) != s.significantVersion(theirs) && !slices.Contains(packages, clause) {
 				packages = append(packages, clause)
+				mayBeNewer = mayBeNewer || !isOlder(own.Version, theirs.Version)
 			}
 		case own.Architecture == theirs.Architecture && own.Checksum != theirs.Checksum:
 			binaries = append(binaries, own.Path+" is not the same program")
+			mayBeNewer = true
 		}
 	}
-	return Skew{joinFirst(packages, "; "), joinFirst(binaries, "; ")}, err
+	return Skew{joinFirst(packages, "; "), joinFirst(binaries, "; "), mayBeNewer}, err
+}
+
+// isOlder compares the upstream parts of two package versions.
+func isOlder(version, than string) bool {
+	numbers := func(version string) (all []int) {
+		for part := range strings.SplitSeq(upstream(version), ".") {
+			n, _ := strconv.Atoi(part)
+			all = append(all, n)
+		}
+		return all
+	}
+	return slices.Compare(numbers(version), numbers(than)) < 0
 }
 
 // upstream returns the upstream part of a package version: 10.11.6 for 1:10.11.6-0+deb12u1.

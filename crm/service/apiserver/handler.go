@@ -146,7 +146,8 @@ func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 		return nil, nil
 	}
 	s, err := aclBackend{h.Backend, h.Access}.userView(r.Context())
-	onlyReads := r.URL.Path == api.PathCluster+"status" || r.URL.Path == api.PathCluster+"readiness/move"
+	endpoint := strings.TrimPrefix(r.URL.Path, api.PathCluster)
+	onlyReads := endpoint == "status" || endpoint == "readiness/move" || endpoint == "readiness/served"
 	switch {
 	case err != nil || s == nil:
 		return nil, err

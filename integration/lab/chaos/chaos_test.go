@@ -114,7 +114,7 @@ var thereAndBack = fault{name: "planned move, and back at once", stays: true, st
 	other := s.owner()
 	s.run(n, "crm node online "+n.Name)
 	s.eventually("it has caught up", func() bool { return strings.Contains(s.run(n, "cat /proc/drbd"), "ds:UpToDate/UpToDate") })
-	s.run(other, "crm node standby "+other.Name)
+	s.run(other, "crm node standby --force "+other.Name) // the check may not have heard of it yet
 	s.eventually("it has the address again", func() bool { return s.owner() == n })
 	s.run(other, "crm node online "+other.Name)
 }}

@@ -111,7 +111,7 @@ func (m *machines) splitAndRepair(loser, winner *lab.Node) {
 	m.run(loser, steps[2])
 	m.run(loser, "cd /var/backups/split; grep -c only-here wordpress.sql; tar -xOf files.tar ./upload | grep only-here; rm -r $PWD")
 
-	m.run(winner, "crm -w node standby "+winner.Name)
+	m.run(winner, "crm -w node online "+loser.Name+" && crm -w node standby "+winner.Name)
 	m.run(loser, "mountpoint /srv/site; test ! -e /srv/site/upload; crm health || true; crm node online "+winner.Name)
 }
 

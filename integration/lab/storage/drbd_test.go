@@ -100,7 +100,7 @@ func TestDRBD(t *testing.T) {
 	s.eventually("both disks are up to date", func() bool {
 		return strings.Contains(s.run(second, "drbdadm dstate r0"), "UpToDate/UpToDate")
 	})
-	s.run(second, "crm node standby "+second.Name)
+	s.run(second, "crm -w node online "+first.Name+" && crm node standby "+second.Name)
 	if now := s.promoted(a, b, second); now != first {
 		t.Fatalf("%s is promoted", now.Name)
 	}

@@ -112,6 +112,14 @@ func (s *site) fill(binary, install string) {
 	s.sh(s.a, "while test -e /run/mysqld/mysqld.pid; do sleep 0.2; done; sleep 2")
 }
 
+// bringOnline checks that the replica could take over as soon as "crm -w node online" has returned.
+func (s *site) bringOnline(n *netlab.Node) {
+	s.Log(s.crm("-w node online " + n.Name))
+	if s.says("--dry-run resource move dbs "+n.Name, "would be refused") {
+		s.Error("the replica has not caught up")
+	}
+}
+
 func (s *site) disturbReplica(n *netlab.Node) {
 	signal := func(name string) { s.sh(n, "kill -"+name+" $(cat /run/mysqld/mysqld.pid)") }
 	for _, fault := range []struct {
@@ -119,7 +127,7 @@ func (s *site) disturbReplica(n *netlab.Node) {
 		begin, end func()
 	}{
 		{"a hung replica", func() { signal("STOP") }, func() { signal("CONT") }},
-		{"a replica in standby", func() { s.crm("-w node standby " + n.Name) }, func() { s.crm("node online " + n.Name) }},
+		{"a replica in standby", func() { s.crm("-w node standby " + n.Name) }, func() { s.bringOnline(n) }},
 		{"a crashed replica", func() { signal("KILL") }, func() {}},
 	} {
 		s.costs(fault.name, replicaAim, func() {

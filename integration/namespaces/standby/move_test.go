@@ -21,6 +21,8 @@ func TestMovesCheckFirst(t *testing.T) {
 	p.sh("a", "cd /run/site; setsid sleep 600 >/dev/null 2>&1 &")
 	p.says("b", "-w node standby a", "a would kill processes to unmount /run/site: sleep")
 	p.says("b", "resource ban site", refused, "site would stop", "a is in standby")
-	p.says("b", "-w node standby b", "site would stop", "a is in standby")
+	p.says("b", "-w node standby b", refused, "site would stop", "a is in standby")
+	p.sh("b", "mountpoint /run/site")
+	p.says("b", "-w node standby --all")
 	p.sh("b", "! mountpoint /run/site")
 }

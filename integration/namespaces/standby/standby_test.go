@@ -61,6 +61,20 @@ func begin(t *testing.T, bin string) pair {
 			t.Skip(err)
 		}
 	}
+	p := start(t, bin)
+	if _, err := p.Node("a").Run(t.Context(), nil, "sh", "-c", "touch /run/owned && chown www-data /run/owned"); err != nil {
+		t.Skipf("Apache needs a second user, so the test needs root: %v", err)
+	}
+	p.sh("a", install)
+	p.sh("b", install)
+	p.must(p.AwaitOnline(t.Context()))
+	p.must(p.Configure(t.Context(), p.AddressText()+"\n"+configuration))
+	p.within(time.Minute, "a", "health", healthy)
+	return p
+}
+
+// start boots a pair without resources.
+func start(t *testing.T, bin string) pair {
 	p := pair{T: t}
 	dir, err := os.MkdirTemp("/tmp", "s") // the path must be short, because it has sockets
 	p.must(err)
@@ -71,14 +85,6 @@ func begin(t *testing.T, bin string) pair {
 		t.Cleanup(p.Lab.Close)
 	}
 	p.must(err)
-	if _, err := p.Node("a").Run(t.Context(), nil, "sh", "-c", "touch /run/owned && chown www-data /run/owned"); err != nil {
-		t.Skipf("Apache needs a second user, so the test needs root: %v", err)
-	}
-	p.sh("a", install)
-	p.sh("b", install)
-	p.must(p.AwaitOnline(t.Context()))
-	p.must(p.Configure(t.Context(), p.AddressText()+"\n"+configuration))
-	p.within(time.Minute, "a", "health", healthy)
 	return p
 }
 

@@ -1,0 +1,126 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/crm/admin/change"
+	"systole/crm/admin/goal"
+	"systole/crm/admin/source"
+	"systole/crm/cib"
+	"systole/crm/exit"
+	"systole/crm/readiness"
+)
+
+// This file commits a standby, a move or a ban. With -w, it takes the change back if a service fails on its new node.
+
+// plannedMove is a change that sends services to other nodes.
+type plannedMove struct {
+	proposal
+	// what names the change in a message, such as "the standby of a".
+	what         string
+	destinations []readiness.Destination
+	unchecked    bool // the argument "force" was given
+	// undo takes the change back, and undoCommand tells the user how to. Without undo, the committed difference is reverted.
+	undo        func(context.Context) error
+	undoCommand string
+}
+
+// errUndone is part of the error of a move that is no longer in the configuration.
+var errUndone = errors.New("was undone")
+
+// commitMove checks a move on the very configuration that it changes, so that of two jobs the second sees the first.
+func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
+	if m.unchecked || !c.checksMoves(ctx) {
+		_, err := c.store(ctx, c.Source, m.proposal)
+		return err
+	}
+	check := moveCheck{Call: c, destinations: m.destinations}
+	var before, edited *cib.Element
+	var trip *goal.Trip
+	checked := m.proposal
+	checked.edit = func(root *cib.Element) (_ *cib.Element, err error) {
+		if edited, err = m.edit(root); err != nil {
+			return nil, err
+		}
+		if err := check.run(ctx, root, edited); err != nil {
+			return nil, err
+		}
+		if before = root; c.Waits() && !c.opts.dryRun {
+			trip = goal.BeginTrip(ctx, c.Source, root, check.move)
+		}
+		return edited, nil
+	}
+	after, err := c.store(ctx, c.Source, checked)
+	missed := exit.Of(err) == exit.Unsatisfied
+	if after == nil || trip == nil || check.acceptsOutage() || err != nil && !missed {
+		return err
+	}
+	failure, waitErr := trip.Failure(ctx, c.Source, missed, func(text string) { c.Warn("%s", text) })
+	if failure == "" {
+		return errors.Join(err, waitErr)
+	}
+	if slices.ContainsFunc(check.blockers, readiness.Blocker.BarsUndo) {
+		return exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because a newer release may have converted the data. "+
+			"Repair the service where it is, or run %s if the old release can still read the data", failure, m.what, m.undoCommand)
+	}
+	c.Warn("%s; undoing %s", failure, m.what)
+	if m.undo == nil {
+		m.undo = func(ctx context.Context) error { return c.revert(ctx, before, edited) }
+	}
+	if err := m.undo(ctx); err != nil {
+		return exit.Errorf(exit.Unsatisfied, "%s, and %s could not be undone: %v; run %s", failure, m.what, err, m.undoCommand)
+	}
+	undone := fmt.Errorf("%s %w, because %s", m.what, errUndone, failure)
+	return exit.With(exit.Unsatisfied, errors.Join(undone, c.bringHome(ctx, trip)))
+}
+
+// undoOrigin is the name of an undo in the history of the configuration.
+func (c *Call) undoOrigin() source.Change { return source.Change{Client: "crm " + c.name + " (undo)"} }
+
+// revert takes back the difference between two configurations, and keeps what others have changed since.
+func (c *Call) revert(ctx context.Context, before, after *cib.Element) error {
+	back := cib.Diff(after.Child("configuration"), before.Child("configuration"))
+	_, _, err := c.Source.Update(ctx, c.undoOrigin(), func(root *cib.Element) (*cib.Element, error) {
+		conf, err := back.Apply(root.Child("configuration"))
+		if err != nil {
+			return nil, err
+		}
+		return withConfiguration(root, conf), nil
+	})
+	return err
+}
+
+// pinLifetime ends the constraints of bringHome if the command is killed.
+const pinLifetime = 15 * time.Minute
+
+// bringHome moves back what has not returned by itself. Stickiness holds a service that runs, even if it serves nobody.
+func (c *Call) bringHome(ctx context.Context, trip *goal.Trip) error {
+	away, err := trip.Away(ctx, c.Source)
+	if err != nil || away == nil {
+		return err
+	}
+	for _, home := range away {
+		if err := goal.AwaitData(ctx, c.Source, home.Node, c.progress); err != nil {
+			return err
+		}
+	}
+	before, pinned, err := c.Source.Update(ctx, c.undoOrigin(), func(root *cib.Element) (*cib.Element, error) {
+		for _, home := range away {
+			root = change.Prefer(root, change.Location{
+				Resource: home.Resource, Node: home.Node, Promoted: home.Promoted, Until: c.Now().Add(pinLifetime),
+			})
+		}
+		return root, nil
+	})
+	if err != nil {
+		return err
+	}
+	err = trip.AwaitHome(ctx, c.Source)
+	return errors.Join(err, c.revert(context.WithoutCancel(ctx), before.Root(), pinned.Root()), c.Idle(ctx))
+}
+
+func (c *Call) progress(line string) { c.Info("%s", line) }
