@@ -142,9 +142,9 @@ func (m Mirror) takeoverNote(d Disk, gone string) string {
 	return fmt.Sprintf(`The data is not taken over: the mirror %s has no complete copy on %s; see "crm health".`, m.Name, d.Node)
 }
 
-// MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer, or that would lose the peer
-// from which it is being copied. The destinations count too, because the scheduler would postpone such a move, and so it is
-// not part of m.
+// MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer, or that would lose
+// the peer from which it is being copied. The destinations count too, because the scheduler would postpone such a
+// move, and so it is not part of m.
 func (c *Cluster) MirrorBlockers(m Move, destinations []Destination) (all []Blocker) {
 	for _, mirror := range c.Mirrors() {
 		for _, d := range mirror.Disks {

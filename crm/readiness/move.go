@@ -95,9 +95,9 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 
 func providesService(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
-// outageBlocker returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is not fatal if
-// they belong to their node, and another node stays in service. It is not fatal either if another node is available for a
-// promotion, because the agent may yet give that node a promotion score.
+// outageBlocker returns the blocker for the lost primitives, which would run nowhere after the move. The blocker is
+// not fatal if they belong to their node, and another node stays in service. It is not fatal either if another node
+// is available for a promotion, because the agent may yet give that node a promotion score.
 func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker {
 	var names, reasons []string
 	hasStandby, mayBePromoted := false, false
@@ -118,7 +118,8 @@ func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker
 		}
 	}
 	why := cmp.Or(joinSorted(reasons), `see "crm health"`)
-	blocker := Blocker{Weight: Harmful, Text: joinSorted(names) + " would stop, because no other node can take over (" + why + ")"}
+	text := joinSorted(names) + " would stop, because no other node can take over (" + why + ")"
+	blocker := Blocker{Weight: Harmful, Text: text}
 	if hasStandby && !mayBePromoted || !after.hasAvailableNode() {
 		blocker.Weight = Fatal
 	}

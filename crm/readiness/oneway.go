@@ -20,8 +20,8 @@ func (b Blocker) BarsUndo() bool { return b.OneWay || strings.Contains(b.Text, O
 
 func isDatabase(agent resources.AgentID) bool { return risk.Server(agent).Kind == servers.Database }
 
-// OwnsData reports whether a primitive is a server whose data has a format of its own. Any server that depends on a file
-// system may, unless it is known to be a web server.
+// OwnsData reports whether a primitive is a server whose data has a format of its own. Any server that depends on a
+// file system may, unless it is known to be a web server.
 func (c *Cluster) OwnsData(id string) bool {
 	isServer, hasMount := false, false
 	for i := range c.s.Resources {
@@ -43,8 +43,8 @@ func (c *Cluster) MayConvertData(m Move, nodes ...string) bool {
 	return slices.ContainsFunc(nodes, func(node string) bool { return slices.ContainsFunc(m.Starts[node], c.OwnsData) })
 }
 
-// SwitchTasks returns a [Versions] check for each database whose replica on a node is promoted by a move. A replica may be
-// newer than its primary for a long time, so only a move has this check.
+// SwitchTasks returns a [Versions] check for each database whose replica on a node is promoted by a move. A replica
+// may be newer than its primary for a long time, so only a move has this check.
 func (c *Cluster) SwitchTasks(m Move, node string) (tasks []Task) {
 	n, known := c.s.Node(node)
 	if !known {

@@ -98,7 +98,8 @@ func (c *Cluster) diskBacklog(own *status.Resource, n *status.Node, isDegraded b
 	return b, !d.InSync || d.Unverified || !m.MayPromote(d)
 }
 
-// monitorWarning returns the result of a monitor by which an instance could not take over; the zero value if there is none.
+// monitorWarning returns the result of a monitor by which an instance could not take over; the zero value if there
+// is none.
 func monitorWarning(r *status.Resource, n *status.Node) (warning command.Operation) {
 	for op := range command.ReadRecord(n.State).History(r.HistoryName()).Monitors() {
 		if op.Degraded() && op.Impact() != resources.ImpactAdvisory {

@@ -31,6 +31,7 @@ func degraded(t *testing.T, c *Cluster, attributes ...string) *Cluster {
 
 func TestBacklogOfAMirror(t *testing.T) {
 	const none = Prospect(-1)
+	const hold = "location drbd-fence-by-handler-r0-disks disks rule $role=Promoted -inf: #uname ne a"
 	for _, row := range []struct {
 		onB, change string
 		want        Prospect
@@ -40,7 +41,7 @@ func TestBacklogOfAMirror(t *testing.T) {
 		{"master-disk=1000", "", Uncertain},
 		{"", "", Uncertain},
 		{"master-disk=10000 drbd-r0-unverified=true", "", Copying},
-		{"master-disk=10000", "location drbd-fence-by-handler-r0-disks disks rule $role=Promoted -inf: #uname ne a", Uncertain},
+		{"master-disk=10000", hold, Uncertain},
 	} {
 		c := mirrored(t, "10000", row.onB, row.change)
 		got := none
@@ -62,11 +63,12 @@ node 2: b attributes master-db=100 db-lag=`+lag, "")
 
 func TestBacklogOfAReplica(t *testing.T) {
 	warns := []string{"rc-code", "190", "exit-reason", "it cannot connect"}
+	needsPerson := append(warns, command.AttrNeedsPerson, "true")
 	for want, c := range map[string]*Cluster{
 		"[]": replicated(t, "0"),
 		"[{db  it is 12 s behind the primary 0}]": replicated(t, "12"),
 		"[{db  it cannot connect 0}]":             degraded(t, replicated(t, "unknown"), warns...),
-		"[{db  it cannot connect 2}]":             degraded(t, replicated(t, "0"), append(warns, command.AttrNeedsPerson, "true")...),
+		"[{db  it cannot connect 2}]":             degraded(t, replicated(t, "0"), needsPerson...),
 	} {
 		if got := fmt.Sprint(c.Backlogs("b")); got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -87,8 +89,9 @@ group site files app web`, "")
 		}
 	}
 	promotion := Move{Starts: map[string][]string{"b": {"db"}}}
-	tasks := replicated(t, "0").SwitchTasks(promotion, "b")
-	if len(tasks) != 1 || tasks[0].Check != Versions || tasks[0].Peer != "a" || replicated(t, "0").SwitchTasks(promotion, "c") != nil {
+	c = replicated(t, "0")
+	tasks := c.SwitchTasks(promotion, "b")
+	if len(tasks) != 1 || tasks[0].Check != Versions || tasks[0].Peer != "a" || c.SwitchTasks(promotion, "c") != nil {
 		t.Errorf("the checks of a switch are %+v", tasks)
 	}
 }

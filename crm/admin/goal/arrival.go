@@ -63,7 +63,8 @@ func served(ctx context.Context, src *source.Source, q standby.ServedRequest) ([
 }
 
 // Failure waits until the services work, and returns "". If one has failed on its new node, it says how. missed reports
-// that the command has missed another goal. A move that never left its node is no such failure. warn gets what is unknown.
+// that the command has missed another goal. A move that never left its node is no such failure. warn gets what is
+// unknown.
 func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, warn func(string)) (string, error) {
 	began := time.Now()
 	lastBusy := began
@@ -170,8 +171,8 @@ type Home struct {
 	Promoted       bool
 }
 
-// Away waits until the cluster is idle, and returns the homes of the resources that are not in service there. A clone that
-// served on several nodes has no home.
+// Away waits until the cluster is idle, and returns the homes of the resources that are not in service there. A
+// clone that served on several nodes has no home.
 func (t *Trip) Away(ctx context.Context, src *source.Source) (homes []Home, _ error) {
 	now, err := idleStatus(ctx, src)
 	if err != nil {

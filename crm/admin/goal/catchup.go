@@ -23,8 +23,8 @@ const (
 	remindInterval   = time.Minute
 )
 
-// AwaitData waits until a node is online, and its mirrors and replicas could take over. It passes lines of progress to report.
-// The error has exit status 113 if waiting does not help.
+// AwaitData waits until a node is online, and its mirrors and replicas could take over. It passes lines of progress
+// to report. The error has exit status 113 if waiting does not help.
 func AwaitData(ctx context.Context, src *source.Source, node string, report func(string)) error {
 	var state, reported string
 	var changedAt, reportedAt time.Time

@@ -76,7 +76,8 @@ func (p primitiveState) healthy() bool {
 	return slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (!r.Failed || r.FailureIgnored) })
 }
 
-// servingNodes returns the nodes on which a healthy instance has clients. Of a promotable clone, only a promoted one has.
+// servingNodes returns the nodes on which a healthy instance has clients. Of a promotable clone, only a promoted one
+// has.
 func (p primitiveState) servingNodes() (names []string) {
 	for _, r := range p.instances {
 		if r.IsActive() && (!r.Failed || r.FailureIgnored) && (!r.Promotable || r.Role == status.RolePromoted) {

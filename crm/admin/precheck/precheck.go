@@ -19,7 +19,10 @@ func Blockers(ctx context.Context, src *source.Source, change inquiry.Case, inte
 }
 
 // Predict returns what a change would start and stop, and the blockers that follow from the CIB alone.
-func Predict(ctx context.Context, src *source.Source, change inquiry.Case, intendsOutage bool, destinations ...readiness.Destination) inquiry.Prediction {
+func Predict(
+	ctx context.Context, src *source.Source, change inquiry.Case,
+	intendsOutage bool, destinations ...readiness.Destination,
+) inquiry.Prediction {
 	predicted, err := source.Ask(ctx, src, inquiry.Move, change, struct{}{})
 	switch {
 	case exit.Of(err) == exit.InsufficientPriv: // the commit will say so
@@ -67,7 +70,8 @@ func askNodes(ctx context.Context, src *source.Source, move readiness.Move) (_ [
 	}
 	found, err := standby.Blockers(ctx, client, move)
 	if err != nil {
-		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}, false
+		text := "the nodes were not checked: " + source.Message(err)
+		return []readiness.Blocker{{Weight: readiness.Unknown, Text: text}}, false
 	}
 	return found, true
 }

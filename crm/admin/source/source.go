@@ -201,7 +201,8 @@ type Change struct {
 	Expect *cib.Version
 	// Client names the program, Comment says why; both go to the history.
 	Client, Comment string
-	// Serialize makes [Source.Update] raise the version even if only the status changes, so that other updates start again.
+	// Serialize makes [Source.Update] raise the version even if only the status changes, so that other updates start
+	// again.
 	Serialize bool
 	// DryRun validates the change without committing it.
 	DryRun bool

@@ -87,7 +87,8 @@ func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// flagTargets returns the nodes that the arguments [NODE…] [reboot|forever] or --all name, and leaves only them in Args.
+// flagTargets returns the nodes that the arguments [NODE…] [reboot|forever] or --all name, and leaves only them in
+// Args.
 func (c *Call) flagTargets(ctx context.Context) (nodes []string, untilReboot bool, _ error) {
 	if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
 		untilReboot, c.Args = c.Args[n-1] == "reboot", c.Args[:n-1]

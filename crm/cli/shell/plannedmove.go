@@ -24,7 +24,8 @@ type plannedMove struct {
 	what         string
 	destinations []readiness.Destination
 	unchecked    bool // the argument "force" was given
-	// undo takes the change back, and undoCommand tells the user how to. Without undo, the committed difference is reverted.
+	// undo takes the change back, and undoCommand tells the user how to. Without undo, the committed difference is
+	// reverted.
 	undo        func(context.Context) error
 	undoCommand string
 }
@@ -64,15 +65,17 @@ func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
 		return errors.Join(err, waitErr)
 	}
 	if slices.ContainsFunc(check.blockers, readiness.Blocker.BarsUndo) {
-		return exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because a newer release may have converted the data. "+
-			"Repair the service where it is, or run %s if the old release can still read the data", failure, m.what, m.undoCommand)
+		return exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because a newer release may have converted "+
+			"the data. Repair the service where it is, or run %s if the old release can still read the data",
+			failure, m.what, m.undoCommand)
 	}
 	c.Warn("%s; undoing %s", failure, m.what)
 	if m.undo == nil {
 		m.undo = func(ctx context.Context) error { return c.revert(ctx, before, edited) }
 	}
 	if err := m.undo(ctx); err != nil {
-		return exit.Errorf(exit.Unsatisfied, "%s, and %s could not be undone: %v; run %s", failure, m.what, err, m.undoCommand)
+		return exit.Errorf(exit.Unsatisfied, "%s, and %s could not be undone: %v; run %s",
+			failure, m.what, err, m.undoCommand)
 	}
 	undone := fmt.Errorf("%s %w, because %s", m.what, errUndone, failure)
 	return exit.With(exit.Unsatisfied, errors.Join(undone, c.bringHome(ctx, trip)))

@@ -93,7 +93,8 @@ func unameOf(root *cib.Element, nameOrID string) string {
 	return nameOrID
 }
 
-// nodeOnline ends a standby. With -w it waits until the nodes could take over; with --all, only for those that are online.
+// nodeOnline ends a standby. With -w it waits until the nodes could take over; with --all, only for those that are
+// online.
 func nodeOnline(ctx context.Context, c *Call) error {
 	end := clearNodeFlag("node online", standbyAttribute)
 	if err := end(ctx, c); err != nil || !c.Waits() || c.opts.dryRun || c.Source.PairWaits(ctx) {
@@ -120,8 +121,8 @@ func nodeOnline(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// keepNodeStates gives the nodes of a loaded draft the standby and maintenance settings that they had in before, unless the
-// input has set them. A file from version control knows nothing of today's work on a machine.
+// keepNodeStates gives the nodes of a loaded draft the standby and maintenance settings that they had in before,
+// unless the input has set them. A file from version control knows nothing of today's work on a machine.
 func (sh *Shell) keepNodeStates(e *editSession, before *cib.Element) {
 	root := e.root()
 	for old := range before.Path("configuration", "nodes").Each("node") {

@@ -93,8 +93,8 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
-// portBlockers reports the targets that may turn clients away. That is certain only if a target's server has just failed what
-// this node's has passed. A port that seems closed may be open for the virtual IP.
+// portBlockers reports the targets that may turn clients away. That is certain only if a target's server has just
+// failed what this node's has passed. A port that seems closed may be open for the virtual IP.
 func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil

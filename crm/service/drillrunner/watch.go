@@ -27,7 +27,9 @@ func (r *run) follow(ctx context.Context, longestPause time.Duration, done func(
 	})
 }
 
-func (r *run) repeat(ctx context.Context, done func(*status.Status) (bool, error), wait func(<-chan struct{}) bool) error {
+func (r *run) repeat(
+	ctx context.Context, done func(*status.Status) (bool, error), wait func(changed <-chan struct{}) bool,
+) error {
 	for {
 		changed := r.Changed()
 		s := r.status()

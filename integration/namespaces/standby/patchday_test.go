@@ -80,16 +80,19 @@ func (p pair) exitCode(node, command string) int {
 const (
 	badConfiguration = "echo nonsense >>/run/www/nginx.conf"
 	badGateway       = "sed -i 's|location / {|& return 502;|' /run/www/nginx.conf"
-	closedPort       = "/usr/sbin/nft 'table inet wall { chain in { type filter hook input priority 0; iif != lo tcp dport 80 drop; }; }'"
+	closedPort       = "/usr/sbin/nft 'table inet wall { " +
+		"chain in { type filter hook input priority 0; iif != lo tcp dport 80 drop; }; }'"
 )
 
 // ssh passes a command to the test, and returns the exit status that is the first line of the answer.
 const ssh = `#!/bin/sh
 machine=$1; shift
-printf %s "$*" | curl -s --unix-socket "$LOGINS" --data-binary @- "http://$machine/" | { read status; cat; exit ${status:-255}; }
+printf %s "$*" | curl -s --unix-socket "$LOGINS" --data-binary @- "http://$machine/" |
+	{ read status; cat; exit ${status:-255}; }
 `
 
-// patchDay runs the manual's script. It stands in for ssh, apt-get and the reboot; upgrade is what the packages do to b.
+// patchDay runs the manual's script. It stands in for ssh, apt-get and the reboot; upgrade is what the packages do
+// to b.
 func (p pair) patchDay(upgrade string) (output string, status int) {
 	dir := filepath.Dir(p.Node("a").Dir)
 	logins, err := net.Listen("unix", filepath.Join(dir, "logins"))
@@ -156,9 +159,11 @@ func (p pair) hasNoTraces() {
 func TestFailedStartIsUndone(t *testing.T) {
 	p := beginSite(t)
 	// Another server takes the port, which the checks can only warn of.
-	p.sh("b", "sed s/nginx.pid/other.pid/ /run/www/nginx.conf >/run/other.conf; /usr/sbin/nginx -c /run/other.conf >/dev/null 2>&1")
+	p.sh("b", "sed s/nginx.pid/other.pid/ /run/www/nginx.conf >/run/other.conf")
+	p.sh("b", "/usr/sbin/nginx -c /run/other.conf >/dev/null 2>&1")
 	for _, command := range []string{
-		"node standby a", "node standby a reboot", "resource move " + nscluster.Group + " b PT1H", "resource ban " + nscluster.Group,
+		"node standby a", "node standby a reboot",
+		"resource move " + nscluster.Group + " b PT1H", "resource ban " + nscluster.Group,
 	} {
 		p.says("a", "-w "+command, "was undone, because "+nscluster.Server+" has failed on b")
 		p.servedBy("a")
