@@ -8,6 +8,7 @@ import (
 	"systole/agents/entrance"
 	"systole/agents/internal/drain"
 	"systole/agents/ipvs/control"
+	"systole/agents/vip"
 	"systole/resources"
 )
 
@@ -27,8 +28,15 @@ func (cfg Config) execute(ctx context.Context, o entrance.Order) error {
 		cfg.waiting.Collect(o.Address)
 		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Hold, Address: o.Address})
 	case entrance.Admit:
-		cfg.waiting.Discard(o.Address)
-		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Admit, Address: o.Address})
+		if err := control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Admit, Address: o.Address}); err != nil {
+			return err
+		}
+		if visitors := cfg.waiting.Take(o.Address); len(visitors) > 0 && cfg.Visitors != nil {
+			back := entrance.Order{Step: entrance.Return, Address: o.Address, Within: o.Within, Visitors: visitors}
+			go cfg.askForReturn(context.WithoutCancel(ctx), back) // the entrance's start does not wait for it
+		}
+	case entrance.Return:
+		return vip.Return(o.Address, o.Visitors)
 	case entrance.Finish:
 		d.Await(ctx, drain.Until(time.Now().Add(o.Within)))
 	case entrance.Leave:
@@ -39,6 +47,12 @@ func (cfg Config) execute(ctx context.Context, o entrance.Order) error {
 		return fmt.Errorf("unknown step %q", o.Step)
 	}
 	return nil
+}
+
+func (cfg Config) askForReturn(ctx context.Context, o entrance.Order) {
+	if err := cfg.Visitors(ctx, o); err != nil {
+		cfg.Log.Info("waiting visitors are served only when they try again", "vip", o.Address, "err", err)
+	}
 }
 
 // entrances returns the entrance agent. Without a daemon to send them to other nodes, its orders reach only this machine.

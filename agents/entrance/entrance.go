@@ -32,6 +32,8 @@ const (
 	Finish Step = "finish" // a real server resets idle connections, and answers when its requests have finished
 	Leave  Step = "leave"  // like Finish, but also resets the rest; for the entrance's own node, whose server will stop
 	Admit  Step = "admit"  // a director accepts new connections again
+	// Return comes from a director that admits visitors again. Another node sends it the packets that it has held back.
+	Return Step = "return"
 )
 
 // Order is a message between daemons.
@@ -40,6 +42,8 @@ type Order struct {
 	Address netip.Addr `json:"address"`
 	// Within is how long the node may take.
 	Within time.Duration `json:"within"`
+	// Visitors are the packets for the step Return.
+	Visitors [][]byte `json:"visitors,omitempty"`
 }
 
 // directorTimeout bounds the wait for a director, which itself waits for the handshakes under way.
@@ -95,7 +99,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // admit orders the directors to admit clients, and saves the state. If one does not answer, the next monitor retries.
 func (a Agent) admit(ctx context.Context, c config, file string) error {
 	reached := open
-	if err := a.Send(ctx, Order{Admit, c.address, directorTimeout}); err != nil {
+	if err := a.Send(ctx, Order{Step: Admit, Address: c.address, Within: directorTimeout}); err != nil {
 		a.Log.Warn("cannot tell a director to admit visitors; the next monitor will try again",
 			"vip", c.address, "err", err)
 		reached = opening
@@ -112,8 +116,8 @@ func (a Agent) holdAndDrain(ctx context.Context, c config) {
 	if limit <= 0 || resources.OccasionOf(ctx) != resources.Planned {
 		return
 	}
-	held := a.Send(ctx, Order{Hold, c.address, directorTimeout})
-	finished := a.Send(ctx, Order{Finish, c.address, limit})
+	held := a.Send(ctx, Order{Step: Hold, Address: c.address, Within: directorTimeout})
+	finished := a.Send(ctx, Order{Step: Finish, Address: c.address, Within: limit})
 	if err := errors.Join(held, finished); err != nil {
 		a.Log.Warn("some requests may fail during the move", "vip", c.address, "err", err)
 	}

@@ -104,10 +104,19 @@ func (c *collector) passOn(ctx context.Context, p attachPoint, next net.Hardware
 	if ip.IsLinkLocalUnicast() {
 		ip = ip.WithZone(p.device())
 	}
+	// Without a direct route, silence is probably for good, and waiting for its end would hold up a shutdown.
+	_, routeErr := config{ip: c.ip}.chooseDevice()
 	var all sync.WaitGroup
 	for _, port := range busiestFirst[:min(len(busiestFirst), maxPorts)] {
 		all.Go(func() {
-			whenAccepting(ctx, netip.AddrPortFrom(ip, port), func() { c.resend(byPort[port], p.hw(), next) })
+			ctx, stopTrying := context.WithCancel(ctx)
+			defer stopTrying()
+			whenAccepting(ctx, netip.AddrPortFrom(ip, port), func() {
+				c.resend(byPort[port], p.hw(), next)
+				if routeErr != nil {
+					stopTrying()
+				}
+			})
 		})
 	}
 	all.Wait()

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,6 +47,43 @@ func TestWaitingVisitorIsPassedOn(t *testing.T) {
 		}
 		r.run(resources.ActionStop, resources.OK, s.params...) // ends the wait for the port
 	}
+}
+
+// A farm's machine that shuts down has removed its route to the share's address, so it cannot try that port.
+func TestPortThatCannotBeReachedHoldsUpNoShutdown(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	far, successor := r.w.FarSocket(t), net.HardwareAddr{2, 0, 0, 0, 0, 9}
+	ip := netip.MustParseAddr("198.51.100.7")
+	p, err := config{ip: netip.MustParseAddr("192.0.2.10")}.chooseDevice()
+	if err != nil {
+		t.Fatal(err)
+	}
+	waiting := r.a.cfg.Waiting.claim(ip, p)
+	defer r.a.cfg.Waiting.release(waiting)
+	if err := far.Send(synTo(p.hw(), ip)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	if waiting.passOn(ctx, p, successor); ctx.Err() != nil {
+		t.Error("the port was tried until the end")
+	}
+	if !comesFor(far, successor) {
+		t.Error("the visitor was not passed on")
+	}
+}
+
+// synTo returns a frame with which the far end connects to port 80.
+func synTo(mac net.HardwareAddr, ip netip.Addr) []byte {
+	b := make([]byte, layout4.tcpAt+20)
+	copy(b, mac)
+	copy(b[layout4.addressAt-4:], append([]byte{192, 0, 2, 2}, ip.AsSlice()...))
+	b[etherTypeAt], b[layout4.protocolAt] = 0x08, syscall.IPPROTO_TCP
+	b[layout4.tcpAt+portAt+1], b[layout4.tcpAt+flagsAt] = 80, flagSYN
+	return b
 }
 
 // comesFor reports whether a frame with a connection from the far end's own IP address comes for a MAC address.

@@ -51,11 +51,8 @@ func (w *Waiting) Collect(ip netip.Addr) {
 		w.unclaimed = map[netip.Addr]*collector{}
 	}
 	w.unclaimed[ip] = c
-	c.expiry = time.AfterFunc(longestMove, func() { w.Discard(ip) })
+	c.expiry = time.AfterFunc(longestMove, func() { w.release(w.takeUnclaimed(ip)) })
 }
-
-// Discard undoes [Waiting.Collect], if the address has stayed.
-func (w *Waiting) Discard(ip netip.Addr) { w.release(w.takeUnclaimed(ip)) }
 
 func (w *Waiting) takeUnclaimed(ip netip.Addr) *collector {
 	w.mu.Lock()
@@ -124,10 +121,18 @@ var (
 	layout6 = layout{frame.TypeIPv6, 20, 38, 54}
 )
 
-// These are offsets in the TCP header, and two of its flags.
+func layoutOf(ip netip.Addr) layout {
+	if ip.Is6() {
+		return layout6
+	}
+	return layout4
+}
+
+// These are offsets in the Ethernet header, offsets in the TCP header, and two of its flags.
 const (
-	portAt, flagsAt  = 2, 13
-	flagSYN, flagACK = 0x02, 0x10
+	sourceMACAt, etherTypeAt    = 6, 12
+	portAt, sequenceAt, flagsAt = 2, 4, 13
+	flagSYN, flagACK            = 0x02, 0x10
 )
 
 // openCollector begins with the attempts to connect.
@@ -136,10 +141,7 @@ func openCollector(ip netip.Addr, p attachPoint) (*collector, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &collector{socket: s, ip: ip, layout: layout4}
-	if ip.Is6() {
-		c.layout = layout6
-	}
+	c := &collector{socket: s, ip: ip, layout: layoutOf(ip)}
 	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, maxCollected) // a container keeps the usual size
 	everyProtocol := &unix.SockaddrLinklayer{Protocol: unix.ETH_P_ALL << 8, Ifindex: s.index}
 	if err := errors.Join(
@@ -162,7 +164,6 @@ func require(value uint32, load ...bpf.Instruction) []bpf.Instruction {
 }
 
 func (c *collector) forAddress() []bpf.Instruction {
-	const etherTypeAt = 12
 	program := slices.Concat(
 		require(unix.PACKET_HOST, bpf.LoadExtension{Num: bpf.ExtType}),
 		require(c.layout.etherType, bpf.LoadAbsolute{Off: etherTypeAt, Size: 2}))
@@ -198,38 +199,63 @@ func (c *collector) setFilter(parts ...[]bpf.Instruction) error {
 
 // takeQueued empties the queue, and sorts the frames by the TCP port to which they connect. All others have port 0.
 // It waits for a moment for those that clients have sent before they heard of the next owner.
+//
+// It leaves out the repetitions of a SYN. IPVS may take one for a new connection, and give that to another server.
 func (c *collector) takeQueued() map[uint16][][]byte {
 	byPort, buf := map[uint16][][]byte{}, make([]byte, maxFrame)
+	seen := map[attempt]bool{}
 	for end, size := time.Now().Add(probeTimeout), 0; size < 2*maxCollected; {
 		b, _ := c.receive(end, buf)
 		if b == nil {
 			break
 		}
 		c.wasRead.Store(true)
-		port := c.portOpenedBy(b[virtioHeader:])
-		byPort[port] = append(byPort[port], slices.Clone(b))
 		size += len(b)
+		a, opens := attemptIn(b, c.ip)
+		if opens && seen[a] {
+			continue
+		}
+		seen[a] = true
+		byPort[a.port] = append(byPort[a.port], slices.Clone(b))
 	}
 	return byPort
 }
 
-func (c *collector) portOpenedBy(b []byte) uint16 {
-	if len(b) <= int(c.layout.tcpAt+flagsAt) || b[c.layout.protocolAt] != unix.IPPROTO_TCP {
-		return 0
-	}
-	if tcp := b[c.layout.tcpAt:]; tcp[flagsAt]&(flagSYN|flagACK) == flagSYN {
-		return binary.BigEndian.Uint16(tcp[portAt:])
-	}
-	return 0
+// attempt is a client's attempt to connect, which is the same in each repetition of its SYN.
+type attempt struct {
+	client   netip.AddrPort
+	port     uint16
+	sequence uint32
 }
 
-// resend sends frames to another machine, as a router would: only their MAC addresses change.
-func (c *collector) resend(frames [][]byte, from, to net.HardwareAddr) {
+// attemptIn reports whether a collected frame opens a TCP connection to an address.
+func attemptIn(collected []byte, ip netip.Addr) (attempt, bool) {
+	l, size := layoutOf(ip), uint32(ip.BitLen()/8)
+	if len(collected) <= int(virtioHeader+l.tcpAt+flagsAt) {
+		return attempt{}, false
+	}
+	b := collected[virtioHeader:]
+	source, _ := netip.AddrFromSlice(b[l.addressAt-size : l.addressAt])
+	target, _ := netip.AddrFromSlice(b[l.addressAt : l.addressAt+size])
+	tcp := b[l.tcpAt:]
+	isTCP := uint32(binary.BigEndian.Uint16(b[etherTypeAt:])) == l.etherType && b[l.protocolAt] == unix.IPPROTO_TCP
+	if !isTCP || target != ip || tcp[flagsAt]&(flagSYN|flagACK) != flagSYN {
+		return attempt{}, false
+	}
+	return attempt{
+		client:   netip.AddrPortFrom(source, binary.BigEndian.Uint16(tcp)),
+		port:     binary.BigEndian.Uint16(tcp[portAt:]),
+		sequence: binary.BigEndian.Uint32(tcp[sequenceAt:]),
+	}, true
+}
+
+// resend sends collected frames to another machine, as a router would: only their MAC addresses change.
+func (s *socket) resend(frames [][]byte, from, to net.HardwareAddr) {
 	const burst = 64 // fewer than a socket's send buffer and a NIC's ring have room for
 	for i, b := range frames {
 		copy(b[virtioHeader:], to)
-		copy(b[virtioHeader+len(to):], from)
-		_ = c.send(b) // the client repeats what is lost
+		copy(b[virtioHeader+sourceMACAt:], from)
+		_ = s.send(b) // the client repeats what is lost
 		if i%burst == burst-1 {
 			time.Sleep(time.Millisecond)
 		}

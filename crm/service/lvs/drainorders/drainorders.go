@@ -22,8 +22,8 @@ var orderRoute = rpc.Route[entrance.Order, struct{}]{Path: rpc.Prefix + "lvs/vis
 const (
 	// transitMargin is added to an order's own timeout, for the network and for the last TCP resets.
 	transitMargin = 700 * time.Millisecond
-	// maxMessage bounds an order and its answer, in bytes.
-	maxMessage = 1 << 10
+	// maxMessage bounds an order and its answer, in bytes. It has room for the packets of the step Return.
+	maxMessage = 1 << 20
 )
 
 // Server sends orders, and takes those of other nodes. It is safe for concurrent use.
@@ -42,16 +42,42 @@ func (s Server) Mount(mux *rpc.Mux) {
 	orderRoute.Mount(mux, func(ctx context.Context, o entrance.Order) (struct{}, error) { return struct{}{}, s.Obey(ctx, o) })
 }
 
-// Send delivers an order to all its recipients at once, and waits for them.
+// Send delivers an order to all its recipients at once, and waits for them. The step Return needs only one node.
 func (s Server) Send(ctx context.Context, o entrance.Order) error {
-	ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
-	defer cancel()
-	return errors.Join(rpc.FromAll(s.recipients(o.Step), func(node string) error {
+	deliver := func(node string) error {
+		ctx, cancel := context.WithTimeout(ctx, o.Within+transitMargin)
+		defer cancel()
 		if err := s.sendTo(ctx, node, o); err != nil {
 			return fmt.Errorf("%s on %s: %w", o.Step, node, err)
 		}
 		return nil
-	})...)
+	}
+	if o.Step == entrance.Return {
+		return untilOneObeys(s.neighbours(), deliver)
+	}
+	return errors.Join(rpc.FromAll(s.recipients(o.Step), deliver)...)
+}
+
+func untilOneObeys(nodes []string, deliver func(node string) error) error {
+	err := errors.New("no other director or real server is online")
+	for _, node := range nodes {
+		if err = deliver(node); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// neighbours returns some other nodes that may be on the clients' network. The directors surely are.
+func (s Server) neighbours() []string {
+	const enough = 3
+	state, others := s.Status(), []string{}
+	for _, node := range slices.Concat(lvs.DirectorNodes(state), lvs.RealServerNodes(state)) {
+		if node != s.Node && !slices.Contains(others, node) && len(others) < enough {
+			others = append(others, node)
+		}
+	}
+	return others
 }
 
 // recipients returns the real servers and this node for the step Finish, and the directors for any other step.

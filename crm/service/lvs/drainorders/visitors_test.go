@@ -89,3 +89,22 @@ func TestOrdersReachTheNodesThatTheyConcern(t *testing.T) {
 		})
 	}
 }
+
+func TestOneOtherNodeReturnsTheVisitors(t *testing.T) {
+	root, err := world.Parse(farm)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sixThousand := slices.Repeat([][]byte{make([]byte, 84)}, 6000)
+	for hung, want := range map[string]string{"": "b return 192.0.2.10", "b": "c return 192.0.2.10"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &network{status: status.Unpack(root, world.Now), hung: hung}
+			order := entrance.Order{Step: entrance.Return, Address: netip.MustParseAddr("192.0.2.10")}
+			order.Visitors = sixThousand
+			err := n.server("d").Send(t.Context(), order)
+			if got := strings.Join(n.obeyed, ", "); got != want || err != nil {
+				t.Errorf("while %q hangs: got %q, %v; want %q", hung, got, err, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,60 @@
+package vip
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file serves the waiting visitors of an address that has not moved. Packets that its machine sent to itself
+// would pass its firewall as local traffic. So they make a detour: another node sends them over the clients' network.
+
+// maxReturned bounds the bytes that [Waiting.Take] returns. They are enough for 6,000 visitors, and fit into one order.
+const maxReturned = 512 << 10
+
+// Take ends [Waiting.Collect] for an address that has stayed. It returns the attempts to connect, for [Return].
+func (w *Waiting) Take(ip netip.Addr) [][]byte {
+	c := w.takeUnclaimed(ip)
+	if c == nil {
+		return nil
+	}
+	defer w.release(c)
+	byPort := c.takeQueued()
+	delete(byPort, 0)
+	visitors, size := slices.Concat(slices.Collect(maps.Values(byPort))...), 0
+	for i, b := range visitors {
+		if size += len(b); size > maxReturned {
+			return visitors[:i]
+		}
+	}
+	return visitors
+}
+
+// Return sends the visitors of an address back to the machine that has collected them. It sends nothing but
+// attempts to connect to that address.
+func Return(ip netip.Addr, visitors [][]byte) error {
+	isOther := func(b []byte) bool { _, opens := attemptIn(b, ip); return !opens }
+	if !ip.IsValid() || len(visitors) == 0 || slices.ContainsFunc(visitors, isOther) {
+		return fmt.Errorf("the packets are no attempts to connect to %v", ip)
+	}
+	p, err := config{ip: ip}.chooseDevice()
+	if err != nil || !p.ethernet() {
+		return errors.Join(fmt.Errorf("this node is not on the network of %v", ip), err)
+	}
+	s, err := openSocket(p, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { go s.close() }()
+	if err := unix.SetsockoptInt(s.fd, unix.SOL_PACKET, unix.PACKET_VNET_HDR, 1); err != nil {
+		return err
+	}
+	collectedBy := net.HardwareAddr(visitors[0][virtioHeader:][:sourceMACAt])
+	s.resend(visitors, p.hw(), collectedBy)
+	return nil
+}
