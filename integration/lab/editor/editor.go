@@ -21,7 +21,6 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -34,6 +33,8 @@ type Editor struct {
 	who     Account
 	http    *http.Client
 	timeout time.Duration
+
+	timeline timeline
 
 	mu    sync.Mutex
 	nonce string // the token that the REST interface wants from a logged-in browser
@@ -78,8 +79,10 @@ func (e *Editor) do(ctx context.Context, method, path string, header http.Header
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
-	var connected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	times := request{what: method + " " + path, sent: time.Now(), result: "no answer"}
+	defer func() { e.timeline.add(times) }()
+	gotConn := func(httptrace.GotConnInfo) { times.connected = time.Now() }
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: gotConn})
 	q, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
@@ -88,13 +91,14 @@ func (e *Editor) do(ctx context.Context, method, path string, header http.Header
 		q.Header[k] = v
 	}
 	r, err := e.http.Do(q)
-	if connected.Load() && errors.Is(err, context.DeadlineExceeded) {
+	if !times.connected.IsZero() && errors.Is(err, context.DeadlineExceeded) {
 		return nil, nil, fmt.Errorf("%w: %w", errUnanswered, err)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	defer r.Body.Close()
+	times.result = r.Status
 	page, err := io.ReadAll(r.Body)
 	if err != nil { // an incomplete answer does not count
 		return nil, nil, &url.Error{Op: method, URL: target, Err: err}

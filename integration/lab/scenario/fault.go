@@ -86,6 +86,9 @@ func (s *Story) Play(f Fault) {
 	from, to := s.Diary.Comments.Gap(began, now)
 	s.Logf("%6.1f s  %-44s reads %5.2f s  writes %5.2f s, from %.2f s to %.2f s  unsure %d  (back after %.0f s, whole %.0f s, read back %.0f s)", time.Since(s.began).Seconds(),
 		r.name, r.reads.Seconds(), r.writes.Seconds(), from.Sub(began).Seconds(), to.Sub(began).Seconds(), r.unsure, back.Sub(began).Seconds(), now.Sub(began).Seconds(), time.Since(began).Seconds())
+	if f.Writes > 0 && r.writes > f.Writes {
+		s.Logf("%s, the requests during the writers' outage:\n%s", f.Name, s.Diary.Timeline(began, from, to))
+	}
 	s.Lab.Outage(f.Name+", readers", began, r.reads, r.target.Reads)
 	s.Lab.Outage(f.Name+", writers", began, r.writes, r.target.Writes)
 	s.compare(f.Name)
