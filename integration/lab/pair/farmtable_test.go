@@ -19,13 +19,14 @@ const ratioAim = 1.25
 // comparison is a fault that the pair and the farm both suffer.
 type comparison struct {
 	name, title string
-	planned     bool // the aim is that no request fails
+	planned     bool // no request may fail
 	play        func(*shopSite) seen
 }
 
 var comparisons = []comparison{
 	{"move", "planned move", true, (*shopSite).move},
 	{"drill", "drill", true, (*shopSite).drill},
+	{"node-standby", "standby of the active machine", true, (*shopSite).standbyActive},
 	{"reboot", "reboot of the active machine", true, (*shopSite).rebootActive},
 	{"power-cut", "power cut of the active machine", false, (*shopSite).cutActive},
 	{"standby", "the standby reboots while the web machine is off", true, (*shopSite).rebootStandby},
@@ -41,11 +42,11 @@ func TestFarmBesideItsPair(t *testing.T) {
 	s := m.openShop("")
 	s.whole()
 	pair, farm := map[string]seen{}, map[string]seen{}
-	defer func() { m.printComparison(pair, farm) }()
+	defer func() { m.printComparison(pair, farm); printWaits(pair, farm) }()
 
 	s.act("pair", func(s *shopSite) {
 		for _, each := range comparisons {
-			s.act(each.name, func(s *shopSite) { pair[each.name] = each.play(s) })
+			s.act(each.name, func(s *shopSite) { pair[each.name] = s.undergo(each) })
 		}
 	})
 	s.act("farm", func(s *shopSite) {
@@ -57,7 +58,7 @@ func TestFarmBesideItsPair(t *testing.T) {
 			s.act(each.name, func(s *shopSite) {
 				active, _ := s.roles()
 				s.must(c.ShareProcessor(active)) // the standby takes over with a processor of its own, as in the pair
-				v := each.play(s)
+				v := s.undergo(each)
 				farm[each.name] = v
 				s.Lab.Judge.Outage(each.title, v.began, v.withoutWrites(), s.farmTarget(pair[each.name]))
 			})
@@ -72,6 +73,15 @@ func TestFarmBesideItsPair(t *testing.T) {
 		s.act("health", func(s *shopSite) { s.expect(s.a, "crm health") })
 		s.act("throughput", func(s *shopSite) { s.compareThroughput(c) })
 	})
+}
+
+// undergo plays a fault. A planned one must lose no request.
+func (s *shopSite) undergo(c comparison) seen {
+	v := c.play(s)
+	if c.planned && len(v.requests.Failed()) > 0 {
+		s.Lab.Missed(v.began, "%s: %s requests have failed:\n%s", s.Name(), v.failed(), v.requests.Failures(v.began))
+	}
+	return v
 }
 
 // farmTarget is the longest time without writes that the farm aims at, or 0 if the pair's is not known. Pauses of a
@@ -124,6 +134,16 @@ func (s *shopSite) freeProcessorOnReturn(active, standby *lab.Node) (end func())
 		}
 	})
 	return func() { cancel(); watching.Wait() }
+}
+
+func (s *shopSite) standbyActive() seen {
+	active, standby := s.roles()
+	v := s.suffer(fault{
+		harm:      func() { s.run(standby, "crm -w node standby "+active.Name) },
+		meanwhile: func() { s.run(standby, "crm -w node online "+active.Name) },
+	})
+	s.heldBack(v, active)
+	return v
 }
 
 func (s *shopSite) rebootActive() seen {
@@ -195,6 +215,30 @@ func (m *machines) printComparison(pair, farm map[string]seen) {
 		}
 		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n",
 			each.title, p.cells(), f.cells(), ratio, target, strings.Join(missed, ", "))
+	}
+	fmt.Println()
+}
+
+// waitAim is how much longer than the site was down a visitor may wait.
+const waitAim = 300 * time.Millisecond
+
+// printWaits prints for each planned event the longest wait beside the time for which the site served nobody.
+func printWaits(pair, farm map[string]seen) {
+	fmt.Print("| event | site | down | longest wait | for a connection | aim |\n|---|---|---|---|---|---|\n")
+	row := func(c comparison, site string, v seen) {
+		if !c.planned || v.requests == nil {
+			return
+		}
+		down, wait, aim := v.requests.Downtime(), v.requests.LongestWait(), "met"
+		if wait > down+waitAim {
+			aim = "missed"
+		}
+		fmt.Printf("| %s | %s | %.2f s | %.2f s | %.2f s | %s |\n",
+			c.title, site, down.Seconds(), wait.Seconds(), v.requests.LongestConnect().Seconds(), aim)
+	}
+	for _, each := range comparisons {
+		row(each, "pair", pair[each.name])
+		row(each, "farm", farm[each.name])
 	}
 	fmt.Println()
 }

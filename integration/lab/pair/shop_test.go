@@ -161,7 +161,7 @@ func (v seen) failed() string {
 // acknowledged write.
 func (s *shopSite) suffer(f fault) seen {
 	s.Helper()
-	crowd := shopURL.Visit(s.Context())
+	crowd := shopURL.Visit(s.Context(), s.Lab.Long(time.Second))
 	defer crowd.Leave()
 	s.awaitCalm(crowd)
 	v := seen{began: time.Now(), handshakes: s.Lab.LAN.Handshakes(netip.AddrPortFrom(address, 80))}
@@ -182,6 +182,7 @@ func (s *shopSite) suffer(f fault) seen {
 	}
 	s.Logf("longest outage: %s; longest wait of a visitor: %.1f s; %s requests failed\n%s",
 		strings.Join(outages, ", "), v.requests.LongestWait().Seconds(), v.failed(), v.requests.Failures(v.began))
+	s.Logf("late requests:\n%s", v.requests.Late(v.began, s.Lab.Long(time.Second)))
 	lost, err := crowd.Lost(s.Context())
 	s.must(err)
 	for _, write := range lost {

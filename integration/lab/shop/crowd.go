@@ -3,6 +3,7 @@ package shop
 import (
 	"context"
 	"fmt"
+	"net/http/httptrace"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,10 +11,10 @@ import (
 	"time"
 )
 
-// round is what the visitors ask for in each second.
+// round is what the visitors ask for, over and over.
 var round = [...]Kind{Static, Insert, Session, Static, Upload, Insert, Session, Static}
 
-// customers is the number of sessions. Each is used again after 15 s, mostly on another machine.
+// customers is the number of sessions. Each is used again after 15 rounds, mostly on another machine.
 const customers = 30
 
 // Crowd is the visitors of a shop. Safe for concurrent use.
@@ -27,12 +28,12 @@ type Crowd struct {
 	log Log
 }
 
-// Visit sends requests until [Crowd.Leave], or until ctx ends.
-func (u URL) Visit(ctx context.Context) *Crowd {
+// Visit sends a round of eight requests in each period, until [Crowd.Leave], or until ctx ends.
+func (u URL) Visit(ctx context.Context, period time.Duration) *Crowd {
 	coming, leave := context.WithCancel(ctx)
 	c := &Crowd{url: u, name: strconv.FormatInt(time.Now().UnixMilli(), 36), leave: leave}
 	c.running.Go(func() {
-		tick := time.Tick(time.Second / time.Duration(len(round)))
+		tick := time.Tick(period / time.Duration(len(round)))
 		for i := 0; coming.Err() == nil; i++ {
 			r := Request{Kind: round[i%len(round)], Token: fmt.Sprint(c.name, "-", i), Sent: time.Now()}
 			c.mu.Lock()
@@ -58,7 +59,8 @@ func (c *Crowd) send(ctx context.Context, i int, r Request) {
 	case Upload:
 		path, body = "/upload.php?token="+r.Token, r.content()
 	}
-	_, _, r.Err = c.url.ask(ctx, path, body)
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { r.Connected = time.Now() }}
+	_, r.Machine, r.Err = c.url.ask(httptrace.WithClientTrace(ctx, trace), path, body)
 	r.Ended = time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()

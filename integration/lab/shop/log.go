@@ -28,8 +28,11 @@ type Request struct {
 	Kind  Kind
 	Token string // what a write stores
 	Sent  time.Time
-	Ended time.Time // zero while it is under way
-	Err   error
+	// Connected is when a server has accepted the connection, and zero if none has.
+	Connected time.Time
+	Machine   string    // the one that has answered
+	Ended     time.Time // zero while it is under way
+	Err       error
 }
 
 func (r Request) served() bool { return !r.Ended.IsZero() && r.Err == nil }
@@ -84,7 +87,7 @@ func (l Log) Refused() Log {
 	return l.where(func(r Request) bool { return errors.Is(r.Err, syscall.ECONNREFUSED) })
 }
 
-// calmRun is the requests of three seconds.
+// calmRun is the requests of three rounds.
 const calmRun = 3 * len(round)
 
 // Calm says whether many requests in a row, all sent after since, were each served within a time.
@@ -104,12 +107,19 @@ func (l Log) Calm(since time.Time, within time.Duration) bool {
 
 // Outage returns the longest time in which no request of a kind was served, until the last request was sent.
 func (l Log) Outage(kind Kind) time.Duration {
+	return l.longestGap(func(r Request) bool { return r.Kind == kind })
+}
+
+// Downtime returns the longest time in which no request at all was served.
+func (l Log) Downtime() time.Duration { return l.longestGap(func(Request) bool { return true }) }
+
+func (l Log) longestGap(counts func(Request) bool) time.Duration {
 	if len(l) == 0 {
 		return 0
 	}
 	times := []time.Time{l[0].Sent, l[len(l)-1].Sent}
 	for _, r := range l {
-		if r.Kind == kind && r.served() {
+		if counts(r) && r.served() {
 			times = append(times, r.Ended)
 		}
 	}
@@ -127,6 +137,31 @@ func (l Log) LongestWait() (longest time.Duration) {
 		longest = max(longest, r.Ended.Sub(r.Sent))
 	}
 	return longest
+}
+
+// LongestConnect returns the longest time that a visitor has waited for a server to accept the connection.
+func (l Log) LongestConnect() (longest time.Duration) {
+	for _, r := range l {
+		longest = max(longest, r.Connected.Sub(r.Sent))
+	}
+	return longest
+}
+
+// Late has a line for each request that has failed or taken longer than usual, with its times in seconds after since.
+func (l Log) Late(since time.Time, usual time.Duration) string {
+	var lines strings.Builder
+	for _, r := range l.where(func(r Request) bool { return r.Err != nil || r.Ended.Sub(r.Sent) > usual }) {
+		connected, result := "never", signature+strings.TrimSpace(r.Machine)
+		if !r.Connected.IsZero() {
+			connected = fmt.Sprintf("%.2f", r.Connected.Sub(since).Seconds())
+		}
+		if r.Err != nil {
+			result = r.failure()
+		}
+		fmt.Fprintf(&lines, "sent %.2f, connected %s, ended %.2f: %s, %s\n",
+			r.Sent.Sub(since).Seconds(), connected, r.Ended.Sub(since).Seconds(), r.Kind, result)
+	}
+	return lines.String()
 }
 
 // Failures has a line for each way in which requests have failed, with the seconds after since at which they were sent.
