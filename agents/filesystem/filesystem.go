@@ -217,6 +217,10 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	if err != nil {
 		return err
 	}
+	// A start finds the directory empty of mounts, so a foreign one is the helper's.
+	if exit.Code == 0 && p.state == foreign && c.kind() == onNetwork && c.rememberAlias(p.Mount) == nil {
+		p.state = visible
+	}
 	if exit.Code == 0 && p.state == foreign { // the new mount does not match the parameters, so no stop would find it
 		_, err = a.inChild(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		return errors.Join(fmt.Errorf("%s: set device and fstype as the kernel names them", p.why), err)

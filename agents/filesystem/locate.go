@@ -117,7 +117,7 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 	case onMemory:
 		mine = m.Type == c.fstype && (onTop || m.Source == c.device)
 	case onNetwork:
-		mine = c.isExport(m)
+		mine = c.isExport(m) || c.isAlias(m)
 	case onBind:
 		source := filepath.Clean(c.device)
 		if t.Binds(m, source) {
