@@ -234,6 +234,10 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 
 // Open sends a request and returns the body of a successful answer. Use it for a stream of bytes.
 func (c *Client) Open(ctx context.Context, method, path string, in any) (io.ReadCloser, error) {
+	return repeatDuringReload(ctx, func() (io.ReadCloser, error) { return c.open(ctx, method, path, in) })
+}
+
+func (c *Client) open(ctx context.Context, method, path string, in any) (io.ReadCloser, error) {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
