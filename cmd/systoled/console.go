@@ -25,22 +25,22 @@ import (
 
 func (d *daemon) consoleDir() string { return filepath.Join(d.conf.ClusterDir, "console") }
 
-// consoleProgram returns the path of crm, which serves the web console and is installed beside this program.
-func consoleProgram() (string, error) {
+// shellProgram returns the path of crm, which is installed beside this program. It serves the web console too.
+func shellProgram() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(filepath.Dir(self), "crm")
 	if _, err := exec.LookPath(path); err != nil {
-		return "", fmt.Errorf("console: cannot run the console server: %w", err)
+		return "", fmt.Errorf("cannot run crm: %w", err)
 	}
 	return path, nil
 }
 
 // serveConsole runs the web console's process until it ends or ctx is done.
 func (d *daemon) serveConsole(ctx context.Context) error {
-	program, err := consoleProgram()
+	program, err := shellProgram()
 	if err != nil {
 		return err
 	}

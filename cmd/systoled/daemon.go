@@ -62,6 +62,7 @@ import (
 	"systole/crm/service/restarter"
 	"systole/crm/service/rpc"
 	"systole/crm/service/secret"
+	"systole/crm/service/templatejob"
 	"systole/crm/service/validate"
 	"systole/crm/service/vipclaim"
 	"systole/resources"
@@ -98,6 +99,7 @@ type daemon struct {
 	mounts   *mountguard.Guard
 	claims   *vipclaim.Claimer
 	drills   *drillrunner.Conductor
+	jobs     *templatejob.Server
 	reexec   atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
@@ -340,10 +342,11 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Notify: d.node.Notify}
+	d.jobs = d.templateJobs()
 	peers := d.admin.PeerMux()
 	for _, service := range []interface{ Mount(*rpc.Mux) }{
 		validator, reporter, d.secrets, d.dlm, databases,
-		machine, lvs, balancing, d.visitors(late), files, d.standby, d.drills,
+		machine, lvs, balancing, d.visitors(late), files, d.standby, d.drills, d.jobs,
 	} {
 		service.Mount(peers)
 	}
@@ -354,6 +357,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 			standby.ServedAdminPath: d.standby.ServedHandler(),
+			templatejob.AdminPath:   d.jobs.AdminHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),
 	})
@@ -531,6 +535,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.drills.Run(ctx) })
 	restarts := restarter.Restarter{CIB: d.node.CIB, Changed: d.node.Changed, Backend: d.node.Backend(), Log: d.log}
 	wait.Go(func() { restarts.Run(ctx) })
+	wait.Go(func() { d.takeInSites(ctx) })
 	wait.Go(func() { d.handleSignals(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.checkAdvertised(); err != nil {

@@ -45,7 +45,7 @@ func TestRehearsal(t *testing.T) {
 		{"metrics on an absent address", func(_ *testing.T, c *conf.Config) { c.Metrics = absent }, "metrics = " + absent.String()},
 		{"metrics on the port of bind", func(_ *testing.T, c *conf.Config) { c.Metrics = c.Bind }, "the same port"},
 		{"console on a port in use", func(_ *testing.T, c *conf.Config) { c.Console = busy }, "console = " + busy.String()},
-		{"console without its program", func(_ *testing.T, c *conf.Config) { c.Console = free }, "cannot run the console server"},
+		{"console without its program", func(_ *testing.T, c *conf.Config) { c.Console = free }, "cannot run crm"},
 		{"console with a bad certificate", func(t *testing.T, c *conf.Config) { c.Console = free; spoil(t, "console/key.pem") }, "console certificate"},
 		{"bind to a port in use", func(_ *testing.T, c *conf.Config) { c.Bind = busy }, "address already in use"},
 		{"bind to an absent address", func(_ *testing.T, c *conf.Config) { c.Bind = absent }, "does not have this address"},

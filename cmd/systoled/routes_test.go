@@ -20,7 +20,7 @@ import (
 const (
 	openPaths   = `hello trust adopt renew ca-key enter depart`
 	memberPaths = `token remove rotate-keys welcome call-back links use-links
-		database dlm/has dlm/conflict drill/boot inspect report/pack secret/since secret/take validate/ask
+		database dlm/has dlm/conflict drill/boot inspect report/pack secret/since secret/take validate/ask template-job
 		fencing/ask fencing/read fencing/write fencing/run fencing/lock
 		files/scan files/read files/apply files/named lvs/directors lvs/facts lvs/visitors
 		readiness readiness/control readiness/move readiness/needs readiness/ask/usage readiness/ask/skew

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/command"
@@ -101,6 +102,12 @@ func (s *Sight) effects() *effects {
 	}
 	for c := range configuration.Child("constraints").Each("rsc_ticket") {
 		o.readTicket(c, s.whole.Path("status", "tickets").Find(c.Get("ticket")))
+	}
+	for set := range configuration.Child("crm_config").Each("cluster_property_set") {
+		// These are the sets of catalog.StoredSites. Root's next crm template carries their values out.
+		if site, hasValues := strings.CutPrefix(set.ID(), "systole-template-"); hasValues {
+			o.privileged = append(o.privileged, privilegedSetting{"change the stored values of " + site, set.String()})
+		}
 	}
 	return o
 }

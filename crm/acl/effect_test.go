@@ -55,6 +55,7 @@ func shopFor(t *testing.T, permissions string) *Sight {
 func TestRightsGoByEffect(t *testing.T) {
 	operator := role("read", "/cib", "write", "/cib/status", "write", "//constraints", "write", "//nodes/node/instance_attributes/nvpair[@name='standby']")
 	nodes := role("read", "/cib", "write", "//nodes", "write", "/cib/status")
+	tuner := role("read", "/cib", "write", "//crm_config")
 	pager := role("read", "/cib", "write", "//alerts")
 	discreet := role("read", "/cib", "write", "//alerts", "deny", redact.XPath)
 	attribute := func(name string) string { return `<nvpair id="new" name="` + name + `" value="true"/>` }
@@ -82,6 +83,10 @@ func TestRightsGoByEffect(t *testing.T) {
 		{"a move", operator, "<rsc_ticket", `<rsc_location id="l" rsc="db" node="a" score="1"/><rsc_ticket`, true},
 		{"fencing by a ticket", operator, "<rsc_ticket", `<rsc_ticket id="x" rsc="vip" ticket="west" loss-policy="fence"/><rsc_ticket`, false},
 		{"the loss of such a ticket", operator, `granted="true"`, `granted="false"`, false},
+
+		{"a property", tuner, `<nvpair id="o-a"`, attribute("maintenance-mode") + `<nvpair id="o-a"`, true},
+		{"a site's values", tuner, "</crm_config>", `<cluster_property_set id="systole-template-vip">` +
+			attribute("vip.claim") + "</cluster_property_set></crm_config>", false},
 
 		{"a new mail", pager, newAlert, `<alert id="x" path="mail"><recipient id="x1" value="me@example.org"/></alert>` + newAlert, true},
 		{"one more reader of mail", pager, `<recipient id="m1"`, `<recipient id="m2" value="me@example.org"/><recipient id="m1"`, true},

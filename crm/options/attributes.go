@@ -53,6 +53,7 @@ var metaAttributes = []resources.Parameter{
 		"and it is not expected to fail over"),
 	choice("target-role", "Started", "The state in which the cluster should keep the resource", "Started", "Stopped", "Promoted", "Unpromoted"),
 	text("template-edition", "", "The version of the template's files that a site has; crm template sets it"),
+	truth("template-paused", "false", "Whether crm template has stopped the resource for an update; its next run starts it again"),
 }
 
 // operationAttributes describes the attributes of operations.

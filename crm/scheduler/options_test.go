@@ -46,6 +46,7 @@ var testedElsewhere = map[string]string{
 	"unfenced-takeover":        "crm/node.TestDataWaitsForConfirmation",
 	"takeover-deadline":        "crm/node.TestPairTakesOverAtTheDeadline",
 	"template-edition":         "crm/view/health.TestOutdatedSite",
+	"template-paused":          "crm/setup/template/builtin.TestKilledUpdateIsResumed",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",
 	"two-node-takeover":        "crm/control/risk.TestEverythingDoesNotWaitForFencing",
 	"ride-out":                 "crm/node.TestLongerRideOut",

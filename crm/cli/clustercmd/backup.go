@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
+	"systole/crm/service/inspect"
 	"systole/crm/service/secret"
 )
 
@@ -116,7 +117,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		in = f
 	}
 	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: cmp.Or(node, cfg.NodeName), User: currentUser(), Now: c.Now(),
-		Passphrase: key, NoSecrets: noSecrets, Force: c.Force(),
+		Passphrase: key, NoSecrets: noSecrets, Force: c.Force(), PreparedFor: inspect.LocalSites(),
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
 	return printReport(c, report, err)
 }

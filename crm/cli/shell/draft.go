@@ -27,6 +27,9 @@ func (sh *Shell) NewDraft(ctx context.Context) (*Draft, error) {
 	return &Draft{Objects: e.draft, sh: sub, edit: e}, nil
 }
 
+// SetCommand says what the history is to name as the origin of the commit.
+func (d *Draft) SetCommand(command string) { d.edit.command = command }
+
 // Root returns the CIB as it was read, with the edited configuration.
 func (d *Draft) Root() *cib.Element { return d.edit.root() }
 

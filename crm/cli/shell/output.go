@@ -60,7 +60,7 @@ func ShowsJSONWith[T any](flag string, query func(context.Context, *Call) (T, er
 			if err != nil {
 				return err
 			}
-			return c.printJSON(answer)
+			return c.PrintJSON(answer)
 		},
 		query: func(ctx context.Context, c *Call) (any, error) {
 			if !flagged(c) {
@@ -120,7 +120,7 @@ func (s *Output) run(ctx context.Context, c *Call) error {
 	if err != nil && !errors.Is(err, ErrStatusOnly) {
 		return err
 	}
-	return errors.Join(c.printJSON(answer), err)
+	return errors.Join(c.PrintJSON(answer), err)
 }
 
 func outputFlag(fs *pflag.FlagSet) {
@@ -140,7 +140,8 @@ func takeOutput(args []string) (rest []string, format string) {
 	return args, "text"
 }
 
-func (c *Call) printJSON(answer any) error {
+// PrintJSON prints a result as -o json does.
+func (c *Call) PrintJSON(answer any) error {
 	enc := json.NewEncoder(c.IO.Out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(normalizeForJSON(reflect.ValueOf(answer)).Interface())

@@ -3,15 +3,16 @@ package templatecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"systole/crm/cli/clustercmd"
 	"systole/crm/cli/shell"
+	"systole/crm/control/catalog"
 	"systole/crm/exit"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/builtin"
@@ -39,6 +40,7 @@ func Commands() []*shell.Command {
 			Min: 1, Max: 1, Shows: shell.Shows(templateShow, printTemplate),
 			Complete: shell.ByPosition(shell.Words(names...), shell.Words()), Example: "crm template show ha-lamp",
 		},
+		workCommand(),
 	}, perTemplate...)
 }
 
@@ -68,18 +70,16 @@ func exampleCommand(e *examples.Example) *shell.Command {
 func templateCommand(t *template.Template) *shell.Command {
 	name := string(t.Name)
 	c := newCommand(name, t.Short, t.Variables())
-	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --update | --output FILE|DIR/|-] [--yes]", true
+	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--check] [--yes]", true
 	c.Flags = func(fs *pflag.FlagSet) { taskFlags(fs, t) }
-	c.Long = "The command inspects the machines of the cluster, and prompts only for values that it cannot detect " +
-		"(crm template show " + name + " lists the variables). " +
-		"Run the command with --apply on each machine, at once or in turn; " +
-		"in turn, you enter the values only on the first machine. " +
-		"Repeating the command on a machine that is already set up changes nothing. " +
+	c.Long = "With --apply on any one machine, the command makes all machines of the " + t.Noun + " match its values, " +
+		"which the cluster stores. It prompts only for values that it cannot detect " +
+		"(crm template show " + name + " lists the variables), shows one plan, and asks once. " +
+		"It sets the " + t.Noun + " up, finishes an interrupted run, prepares a new machine, " +
+		"and brings in what a new release does differently; your edits are kept. " +
+		"These values can change later: " + strings.Join(t.Changeable(), ", ") + ". " +
 		"Without --apply, the command only prints the configuration and the steps that it would take."
 	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
-	if t.SupportsRemove() {
-		c.Args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
-	}
 	c.Run = func(ctx context.Context, c *shell.Call) error { return runTemplate(ctx, c, t) }
 	return c
 }
@@ -87,12 +87,12 @@ func templateCommand(t *template.Template) *shell.Command {
 func taskFlags(fs *pflag.FlagSet, t *template.Template) {
 	templateFlags(fs)
 	clustercmd.PasswordFileFlag(fs)
-	fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
-	update := "bring a running " + t.Noun + " up to date, or change its " + strings.Join(t.Changeable(), ", ")
-	fs.Bool("update", false, update+"; shows the differences and keeps your edits")
-	if t.SupportsRemove() {
-		fs.Bool("remove", false,
-			"take the "+t.Noun+" out of the cluster, and run it on this machine alone with its current data")
+	fs.Lookup("output").Usage += "; with --apply, --update, --remove or --check, only json, which prints the result"
+	fs.Bool("apply", false, "set the "+t.Noun+" up on all its machines, or change it")
+	fs.Bool("update", false, "the same as --apply, for a "+t.Noun+" that must already exist")
+	fs.Bool("remove", false, "take the "+t.Noun+" out of the cluster, without erasing any data")
+	fs.Bool("check", false, "change nothing, and exit with status 111 if something would change")
+	if t.Name == catalog.ServiceTemplate {
 		fs.Bool("keep-storage", false, "with --remove, mount the storage from /etc/fstab instead of copying the data back")
 	}
 }
@@ -119,7 +119,10 @@ func chosenTask(c *shell.Call) (templateTask, error) {
 		set, _ := c.Flags.GetBool(string(t))
 		return !set
 	})
-	if len(tasks) == 0 || c.Flags.Changed("output") {
+	if checks, _ := c.Flags.GetBool("check"); checks && len(tasks) == 0 {
+		tasks = append(tasks, applySite)
+	}
+	if len(tasks) == 0 || c.Flags.Changed("output") && !wantsJSON(c) {
 		tasks = append(tasks, printSite)
 	}
 	switch {
@@ -129,6 +132,11 @@ func chosenTask(c *shell.Call) (templateTask, error) {
 		return "", exit.Errorf(exit.Usage, "--keep-storage needs --remove")
 	}
 	return tasks[0], nil
+}
+
+func wantsJSON(c *shell.Call) bool {
+	output, _ := c.Flags.GetString("output")
+	return output == "json"
 }
 
 func givenAnswers(c *shell.Call, name string, variables []form.Variable) (form.Answers, error) {
@@ -168,52 +176,85 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 	if err != nil {
 		return err
 	}
-	s, err := newSession(ctx, c, t, task, answers)
-	switch {
-	case err != nil:
-		return err
-	case task == removeSite:
-		return s.remove(ctx, answers)
-	case task == updateSite && s.template.Updatable(s.Cluster, answers):
-		return s.update(ctx, answers)
+	s := &session{Call: c, template: t, task: task, force: c.Force()}
+	s.checks, _ = c.Flags.GetBool("check")
+	if task == printSite || !wantsJSON(c) {
+		return s.run(ctx, answers)
 	}
-	return s.setUp(ctx, answers)
+	own, quiet := c.IO, *c.IO
+	quiet.Out = own.Err // standard output has only the result
+	c.IO = &quiet
+	err = s.run(ctx, answers)
+	c.IO = own
+	if err != nil && !errors.Is(err, shell.ErrStatusOnly) {
+		return err
+	}
+	return errors.Join(err, c.PrintJSON(s.result))
 }
 
-// setUp chooses the values and renders the site. It then applies the site, or writes it to --output.
-func (s *session) setUp(ctx context.Context, answers form.Answers) (err error) {
-	if s.choices, err = s.template.Choose(answers, s.Cluster, s.recordingPrompter(ctx)); err != nil {
+func (s *session) run(ctx context.Context, answers form.Answers) error {
+	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	site, err := s.template.Render(answers, s.Cluster, s.Now().Format(time.DateOnly))
+	if s.client == nil {
+		return s.writeOffline(ctx, answers)
+	}
+	if q := s.template.Questions(s.Cluster); s.task == printSite || s.onlyShows() {
+		if err := s.inspectCluster(ctx, q); err != nil {
+			return err
+		}
+	} else {
+		turn, err := s.awaitTurn(ctx, q)
+		if err != nil {
+			return err
+		}
+		defer turn.Close()
+	}
+	if err := s.findSite(ctx, answers); err != nil {
+		return err
+	}
+	switch s.task {
+	case removeSite:
+		return s.remove(ctx, answers)
+	case printSite:
+		return s.writeInspected(ctx, answers)
+	}
+	return s.apply(ctx, answers)
+}
+
+// writeOffline writes a site to --output without a cluster.
+func (s *session) writeOffline(ctx context.Context, answers form.Answers) error {
+	if _, err := s.template.Choose(answers, s.Cluster, s.recordingPrompter(ctx)); err != nil {
+		return err
+	}
+	site, err := s.template.Render(answers, s.Cluster, s.today())
 	if err != nil {
 		return err
 	}
 	secrets, found, err := verifySite(ctx, s.Call, site.Output())
-	if s.task == printSite { // with --apply, the commit prints the findings
-		s.WarnOfFindings(relevantFindings(s.Cluster, found))
-	}
+	s.WarnOfFindings(found)
 	if err != nil {
 		return err
 	}
-	if s.client == nil {
-		return writeOutput(s.Call, site.Output(), secrets)
-	}
-	plan, err := s.plan(ctx, site)
+	return writeOutput(s.Call, site.Output(), secrets)
+}
+
+// writeInspected prints the plan of --apply, and writes the site to --output.
+func (s *session) writeInspected(ctx context.Context, answers form.Answers) error {
+	goal, r, err := s.planRollout(ctx, answers)
 	if err != nil {
-		s.printValues()
-		s.printAnswers()
-		return fmt.Errorf("%w\nnothing was changed", err)
+		return err
 	}
-	if s.task != printSite {
-		return s.apply(ctx, site, plan, secrets)
+	p, err := s.previewRollout(ctx, goal, r)
+	if err != nil {
+		return err
 	}
-	s.printPlan(site, plan)
-	if plan.Loaded {
+	s.printPlan(p)
+	if r.Loaded {
 		s.Warn("do not load this script: the site already runs, and the script lacks all later changes, " +
 			"such as fencing; see crm configure show")
 	}
-	return writeOutput(s.Call, site.Output(), secrets)
+	return writeOutput(s.Call, r.Site.Output(), s.secrets)
 }
 
 // recordingPrompter is [prompter], but also records the variables in s.asked.

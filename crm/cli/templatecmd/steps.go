@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
@@ -17,18 +18,9 @@ import (
 
 const undoTimeout = 5 * time.Minute
 
-func (s *session) printSteps(heading string, steps []template.Step) {
-	if len(steps) > 0 {
-		fmt.Fprintf(s.IO.Err, "%s:\n", heading)
-	}
-	for _, step := range steps {
-		fmt.Fprintf(s.IO.Err, "  - %s\n", step.What)
-	}
-}
-
 // runWork runs w.Before, commit (which may be nil) and w.After. Meanwhile, inspections report the machine as busy.
 func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
-	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
+	busy, err := inspect.StepLock.Hold(ctx, inspect.AnswersDir)
 	if err != nil {
 		return source.WithExitCode(err)
 	}
@@ -59,7 +51,10 @@ func (s *session) undo(ctx context.Context, steps []template.Step) error {
 	for _, r := range effective.Read(doc.Root(), s.Now()).Resources() {
 		ids = append(ids, r.ID)
 	}
-	if !slices.Equal(s.template.OwnResources(ids), s.template.OwnResources(s.Resources)) {
+	sameResources := slices.Equal(s.template.OwnResources(ids), s.template.OwnResources(s.Resources))
+	key := s.template.Names()
+	hasEndedRebuild := s.Stored[key].IsRebuilding && !catalog.StoredSites(doc.Configuration())[key].IsRebuilding
+	if !sameResources || hasEndedRebuild {
 		return nil
 	}
 	return s.runSteps(ctx, steps)
@@ -69,9 +64,9 @@ func (s *session) runSteps(ctx context.Context, steps []template.Step) error {
 	for _, step := range steps {
 		switch err := local.CarryOut(ctx, s.Source, step); {
 		case err != nil && ctx.Err() != nil:
-			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again with the same answers", step.What)
+			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again", step.What)
 		case err != nil:
-			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
+			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again", step.What, err)
 		}
 		s.IO.Printf("Done: %s.\n", step.What)
 	}

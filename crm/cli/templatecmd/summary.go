@@ -3,12 +3,14 @@ package templatecmd
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/admin/source"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
+	"systole/crm/exit"
 	"systole/crm/setup/template"
 	"systole/crm/status"
 )
@@ -43,7 +45,7 @@ func (s *session) printOutcome(site template.Site, c forecast.Conditions, allPre
 	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
 }
 
-// printJoinSummary reports on a site that was already running when this machine was prepared for it.
+// printJoinSummary reports on a site that was already running when a machine was prepared for it.
 func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 	s.AskStandbys(ctx)
 	c := s.awaitServing(ctx, site)
@@ -56,6 +58,21 @@ func (s *session) printJoinSummary(ctx context.Context, site template.Site) {
 		s.printDone()
 	}
 	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
+}
+
+// printUpdateSummary reports on a site whose machines were all prepared before.
+func (s *session) printUpdateSummary(ctx context.Context, r template.Rollout) {
+	if c := s.awaitServing(ctx, r.Site); isUnmet(c.Serving) {
+		s.printNotServing(c)
+	} else {
+		s.IO.Printf("The %s is running, and up to date.\n", s.template.Noun)
+	}
+	for _, job := range r.Jobs {
+		s.IO.Printf("%s", job.Update.Afterwards)
+		if job.Update.Active && job.Update.To.FirewallAdvice(s.Cluster) != job.Update.Stored.FirewallAdvice(s.Cluster) {
+			s.IO.Printf("%s", job.Update.To.FirewallAdvice(s.Cluster))
+		}
+	}
 }
 
 func isUnmet(c forecast.Condition) bool {
@@ -124,4 +141,33 @@ func (s *session) printDrillHint(ctx context.Context, site template.Site) {
 		return
 	}
 	s.IO.Printf("To test a failover once the standby is ready: crm cluster drill %s\n", v.Name)
+}
+
+// checkRunning returns an error unless each required resource of the site, including its fence devices, is running. Most
+// may run on any node; the servers of a farm's extra machine must run on it, if it is among those that were prepared.
+func (s *session) checkRunning(ctx context.Context, site template.Site, prepared []string) error {
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return err
+	}
+	now := status.Unpack(doc.Root(), s.Now())
+	isDown := func(id, node string) bool { // on node, or on all for ""
+		exists := slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
+		return exists && !slices.ContainsFunc(now.Nodes, func(n status.Node) bool {
+			works := func(r status.ResID) bool { return now.Resources[r].BaseID == id && !now.Resources[r].Failed }
+			return (node == "" || n.Name == node) && slices.ContainsFunc(n.Active, works)
+		})
+	}
+	var stopped []string
+	for _, node := range append([]string{""}, prepared...) {
+		for _, id := range site.RequiredResources(node) {
+			if isDown(id, node) {
+				stopped = append(stopped, id)
+			}
+		}
+	}
+	if len(stopped) > 0 {
+		return exit.Errorf(exit.Unsatisfied, "the configuration is loaded, but these resources are not running: %s; run crm status and crm explain %s to see why", strings.Join(stopped, ", "), stopped[0])
+	}
+	return nil
 }

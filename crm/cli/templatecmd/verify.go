@@ -70,7 +70,11 @@ func define(d *clitext.Draft, script string) error {
 		if setsAttribute := s.Keyword() == "attribute" && len(args) == 4 && args[1] == "set"; setsAttribute {
 			s = clitext.FromArgs([]string{"node", args[0], "attributes", args[2] + "=" + args[3]})
 		}
-		err = errors.Join(err, d.Define(s, clitext.Create))
+		mode := clitext.Create
+		if s.Keyword() == "alert" { // it outlasts a removal, because other services may rely on it
+			mode = clitext.Update
+		}
+		err = errors.Join(err, d.Define(s, mode))
 	}
 	return exit.With(exit.Usage, err)
 }

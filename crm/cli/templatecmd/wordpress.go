@@ -64,8 +64,8 @@ type webApplication struct {
 	change lamp.Change
 }
 
-func (s *session) applicationOf(update template.Update) application {
-	if u, isWebSite := lamp.ChangeOf(update, s.Cluster); isWebSite {
+func (s *session) applicationOf(update template.Update, node string) application {
+	if u, isWebSite := lamp.ChangeOf(update, s.On(node)); isWebSite {
 		return webApplication{s, u}
 	}
 	return noApplication{}
@@ -170,7 +170,7 @@ func proveStorage(ctx context.Context, running site.Site) error {
 // checkServedFromStorage proves that a lamp-pair site which has been set up is served from its storage. A machine that is not active
 // cannot write there, so it asks for the probe that a new site has until its first backup.
 func (s *session) checkServedFromStorage(ctx context.Context, planned template.Site) error {
-	if _, isWebSite := lamp.SetupOf(planned); !isWebSite || !slices.Contains(planned.Nodes.List(), s.Here) || s.Force() {
+	if _, isWebSite := lamp.SetupOf(planned); !isWebSite || !slices.Contains(planned.Nodes.List(), s.Here) || s.force {
 		return nil
 	}
 	running, err := sitecmd.Open(ctx, s.Call)

@@ -137,6 +137,9 @@ const (
 // EditionMeta is the meta attribute of lamp-pair's group that has the version of the site's files.
 const EditionMeta = "template-edition"
 
+// PausedMeta is the meta attribute that tells a stop by crm template from one by the owner.
+const PausedMeta = "template-paused"
+
 // Where lamp-pair has its data.
 const (
 	LampDir         = "/srv/site"

@@ -39,13 +39,16 @@ func sitesIn(s *status.Status) (sites []Site) {
 		sites = append(sites, Lamp)
 	}
 	constraints := constraintIDs(s)
-	if lvs := (Site{Template: LVSTemplate}); constraints[lvs.ConstraintID(SiteWithDirector)] {
-		sites = append(sites, lvs)
+	for _, id := range slices.Sorted(maps.Keys(constraints)) {
+		prefix, isDirectors := strings.CutSuffix(id, string(SiteWithDirector))
+		if site := (Site{LVSTemplate, strings.TrimSuffix(prefix, "-")}); isDirectors && site.Prefix() == prefix {
+			sites = append(sites, site)
+		}
 	}
 	return append(sites, vipSites(s, constraints)...)
 }
 
-// serviceSites finds the sites of the template service by their node attribute and their storage.
+// serviceSites finds the sites of the template service by their node attribute or values, and their storage.
 func serviceSites(s *status.Status) (sites []Site) {
 	names := map[string]bool{}
 	for i := range s.Nodes {
@@ -53,6 +56,11 @@ func serviceSites(s *status.Status) (sites []Site) {
 			if name, ok := strings.CutPrefix(attribute, string(ServiceTemplate)+"-"); ok && name != "" {
 				names[name] = true
 			}
+		}
+	}
+	for site := range StoredSites(s.Source.Child("configuration")) { // after a restore, no node has the attribute
+		if site.Template == ServiceTemplate {
+			names[site.Name] = true
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -127,6 +135,13 @@ func (v Service) Outdated() bool {
 // LacksStandby reports whether the template service has been applied on one machine only.
 func (v Service) LacksStandby() bool {
 	return v.Site.Template == ServiceTemplate && len(v.Prepared()) == 1
+}
+
+// LacksMachines reports whether a template's service with data has no machine that is prepared, as after a restore.
+func (v Service) LacksMachines() bool {
+	_, isStored := StoredSites(v.s.Source.Child("configuration"))[v.Site]
+	hasData := v.Site.Template == ServiceTemplate || v.Site == Lamp && !v.Outdated()
+	return isStored && hasData && len(v.Prepared()) == 0
 }
 
 // IsFarm reports whether the service is a web site that several machines serve.

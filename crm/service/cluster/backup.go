@@ -164,6 +164,8 @@ type RestoreOptions struct {
 	KeepSecrets func(plain Secret, keys [][]byte) error
 	NoSecrets   bool
 	Force       bool // restore even if nodes of the old cluster respond
+	// PreparedFor has the keys of the sites for which crm template has prepared this machine.
+	PreparedFor []string
 }
 
 // Restore creates a one-node cluster with the name and configuration of a backup, and with new certificates and keys. The
@@ -196,6 +198,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 			return Report{}, err
 		}
 	}
+	doc, siteCommands := restoreSites(doc, o)
 	doc, others := singleNodeCIB(doc, o.Node)
 	report, err := createCluster(InitOptions{
 		Dir: o.Dir, Cluster: m.Cluster, Node: o.Node, Addr: o.Addr, More: o.More, User: o.User, Now: o.Now,
@@ -216,6 +219,9 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
 		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: empty its cluster directory, then join it to the cluster using a new token.", n))
+	}
+	for _, command := range siteCommands {
+		report.Done = append(report.Done, "Once all machines have joined, run on one of them: "+command)
 	}
 	return report, nil
 }

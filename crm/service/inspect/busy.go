@@ -11,17 +11,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has the lock between inspections and the steps of "crm template", which change the machine. Without it, an
-// inspection could mistake a disk that is being formatted for one with data. Steps lock exclusively, and inspections take a shared lock.
+// This file has the locks by which an inspection sees what "crm template" is doing on a machine. The command holds
+// them exclusively, and inspections try a shared lock.
 
-const lockFile = ".lock"
+// Lock is the name of a lock file.
+type Lock string
 
-// MarkBusy takes the lock in dir ([AnswersDir]) exclusively. Inspections report Busy until the result is closed.
-func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
+const (
+	// StepLock is held while steps change the machine, and is reported as [Machine.Busy]. Without it, an inspection
+	// could mistake a disk that is being formatted for one with data.
+	StepLock Lock = ".lock"
+	// CommandLock is held by a command that works on all machines, or wants to. See [Machine.HasCommand].
+	CommandLock Lock = ".command"
+	// JobLock is held by a job that works here for a command on another machine. See [Machine.HasJob].
+	JobLock Lock = ".job"
+)
+
+// Hold takes the lock in dir ([AnswersDir]) exclusively, until the result is closed.
+func (l Lock) Hold(ctx context.Context, dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, string(l)), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -41,14 +52,18 @@ func MarkBusy(ctx context.Context, dir string) (io.Closer, error) {
 	}
 }
 
-// withSharedLock calls collect, under the shared lock if that is free. It returns false if a step may have run meanwhile.
-func withSharedLock(dir string, collect func()) bool {
-	path := filepath.Join(dir, lockFile)
+// IsHeld reports whether a process holds the lock in dir.
+func (l Lock) IsHeld(dir string) bool { return !l.whileShared(dir, func() {}) }
+
+// whileShared calls collect, under the shared lock if that is free. It returns false if the lock may have been held
+// meanwhile.
+func (l Lock) whileShared(dir string, collect func()) bool {
+	path := filepath.Join(dir, string(l))
 	f, err := os.Open(path)
-	if err != nil { // usually the lock file does not exist, because no step has run yet
+	if err != nil { // usually the lock file does not exist, because nobody has held it yet
 		collect()
 		_, statErr := os.Stat(path)
-		created := errors.Is(err, os.ErrNotExist) && statErr == nil // the first step has begun meanwhile
+		created := errors.Is(err, os.ErrNotExist) && statErr == nil // the first holder has begun meanwhile
 		return !created
 	}
 	defer f.Close()

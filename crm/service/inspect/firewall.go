@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 )
 
 // Firewall is a machine's active firewall manager, or "". Its methods return commands to print, and never run them.
@@ -27,25 +28,26 @@ func ActiveFirewall(ctx context.Context) Firewall {
 	return ""
 }
 
-// OpenCommands returns the commands that open ports to anyone. DRBD has no password, so its port is opened only for the
-// address in mirror, which may be zero.
-func (f Firewall) OpenCommands(ports []string, mirror netip.AddrPort) (commands []string) {
+// OpenCommands returns the commands that open ports to anyone. Each of private is a TCP port to open only for its
+// address, as for DRBD and NFS. A zero one is ignored.
+func (f Firewall) OpenCommands(ports []string, private ...netip.AddrPort) (commands []string) {
+	private = slices.DeleteFunc(slices.Clone(private), func(at netip.AddrPort) bool { return !at.IsValid() })
 	switch f {
 	case UFW:
 		for _, port := range ports {
 			commands = append(commands, "ufw allow "+port)
 		}
-		if mirror.IsValid() {
-			commands = append(commands, fmt.Sprintf("ufw allow proto tcp from %s to any port %d", mirror.Addr(), mirror.Port()))
+		for _, from := range private {
+			commands = append(commands, fmt.Sprintf("ufw allow proto tcp from %s to any port %d", from.Addr(), from.Port()))
 		}
 	case Firewalld:
 		var options string
 		for _, port := range ports {
 			options += " --add-port=" + port
 		}
-		if mirror.IsValid() {
+		for _, from := range private {
 			options += fmt.Sprintf(" --add-rich-rule='rule family=%s source address=%s port port=%d protocol=tcp accept'",
-				family(mirror), mirror.Addr(), mirror.Port())
+				family(from), from.Addr(), from.Port())
 		}
 		if options != "" {
 			commands = []string{"firewall-cmd --permanent" + options, "firewall-cmd --reload"}

@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -30,7 +31,7 @@ import (
 )
 
 const (
-	// AnswersDir has the user's answers for each site, that is, for each application of a template to this machine.
+	// AnswersDir has, for each site, the values with which crm template has last prepared this machine.
 	AnswersDir = "/etc/systole/templates"
 	// RenderedDir has, under the same file name, what the template has generated from those answers.
 	RenderedDir = AnswersDir + "/rendered"
@@ -61,6 +62,11 @@ type Machine struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why the machine could not be inspected
 	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
+
+	// TakesJobs is true if the daemon starts jobs for crm template on another machine. Releases up to 1.4.0 do not.
+	TakesJobs  bool `json:"takes_jobs,omitempty"`
+	HasJob     bool `json:"has_job,omitempty"`     // such a job is running
+	HasCommand bool `json:"has_command,omitempty"` // crm template runs here, and holds the [CommandLock]
 
 	Release  string       `json:"release"` // of Systole
 	Hostname string       `json:"hostname"`
@@ -151,8 +157,11 @@ type Local struct {
 
 // Inspect answers the questions for this machine.
 func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
-	undisturbed := withSharedLock(AnswersDir, func() { m, err = l.collect(ctx, q) })
+	// These come first: if both are free, the rest shows all that their last holders have done.
+	hasCommand, hasJob := CommandLock.IsHeld(AnswersDir), JobLock.IsHeld(AnswersDir)
+	undisturbed := StepLock.whileShared(AnswersDir, func() { m, err = l.collect(ctx, q) })
 	m.Busy = !undisturbed
+	m.TakesJobs, m.HasJob, m.HasCommand = true, hasJob, hasCommand
 	return m, err
 }
 
@@ -216,6 +225,9 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	}
 	return m, errors.Join(hostnameErr, netsErr, disksErr, unitsErr, servicesErr)
 }
+
+// LocalSites returns the keys of the sites for which this machine was prepared.
+func LocalSites() []string { return slices.Sorted(maps.Keys(sites())) }
 
 func sites() map[string]Saved {
 	all := map[string]Saved{}

@@ -42,7 +42,7 @@ func (s Site) checkExposure(tree string) error {
 
 // checkRoot checks that served, the document root relative to tree, is where the application expects it.
 func checkRoot(tree, served string) error {
-	const remedy = "on both machines, first run crm template lamp-pair --update webroot=%s, or go on regardless with crm -F"
+	const remedy = "first run crm template lamp-pair --update webroot=%s, or go on regardless with crm -F"
 	public := website.PublicDir(tree)
 	docroot := filepath.Join(tree, served)
 	switch {

@@ -95,7 +95,7 @@ func (s Site) checkIncomingNetwork(ctx context.Context, db server) error {
 
 // networkProblem returns why the web server would not serve all of a network, with the remedy, or "".
 func (s Site) networkProblem(n network) string {
-	const update = "; on both machines, run crm template lamp-pair --update"
+	const update = "; run crm template lamp-pair --update"
 	served := slices.Concat(s.Names, []string{s.Address}, s.Served.Names())
 	subdomains := "*." + strings.TrimPrefix(n[0].domain, "www.") // as WordPress names new sites
 	var missing []string

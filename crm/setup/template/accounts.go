@@ -27,6 +27,9 @@ func (p *Planner) CheckAccounts(source inspect.Machine, users, groups []string) 
 
 func (p *Planner) checkSameIDs(source inspect.Machine, names []string, k accountKind) {
 	peer := p.Cluster.Machine(p.PeerOf(source.Node))
+	if peer.Error != "" { // an absent machine is checked when it gets its job
+		return
+	}
 	for _, name := range names {
 		sourceID, peerID := k.idsOn(source)[name], k.idsOn(peer)[name]
 		fromPackage := slices.Contains(p.Users, name) // if so, CheckSoftware reports its absence

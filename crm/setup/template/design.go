@@ -52,6 +52,9 @@ type Design struct {
 	ClientPorts []ClientPort
 	// Directors is zero for a site without LVS.
 	Directors Directors
+	// SharedPorts are the TCP ports of each machine of a farm that only the addresses in SharedWith must reach.
+	SharedPorts map[string][]uint16
+	SharedWith  []netip.Addr
 	// Trials are the configuration's health checks, which are tested before anything is changed.
 	Trials []Trial
 }
@@ -114,9 +117,9 @@ type ExtraMachine struct {
 
 // Acceptance is a risk that the owner must accept at a prompt, or with a variable. It is zero if the site has none.
 type Acceptance struct {
-	Question      string
-	Configuration string // loaded instead of Design.Configuration if the owner agrees
-	Refusal       string // the error for a run with --yes, which accepts no risk
+	Question string
+	Variable string // it gets the value "yes" if the owner agrees
+	Refusal  string // the error for a run with --yes, which accepts no risk
 }
 
 // AddQuestions extends an inspection, so that its result shows whether a machine meets the needs.

@@ -3,6 +3,7 @@ package template
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -63,6 +64,17 @@ func (f Fencing) BySetup() bool {
 	return !slices.Contains([]FenceMethod{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
 }
 
+// KeepDevices changes a site's answers for a new setup, in which the fence devices of the last one still exist.
+func (f Fencing) KeepDevices(answers form.Answers) {
+	if f.Way != ByIPMI && !f.BySetup() {
+		return
+	}
+	answers[fencingVariable] = string(Configured)
+	maps.DeleteFunc(answers, func(name, _ string) bool {
+		return name == optionsVariable || strings.HasPrefix(name, bmcVariable)
+	})
+}
+
 func (f Fencing) DeadlineText() string { return deadline.Format(f.Deadline) }
 
 const (
@@ -86,13 +98,13 @@ func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
 			"takeover  the other machine takes over after takeover-deadline; " +
 				"a split network or a frozen machine can lose data",
 		},
-		Default: string(Wait),
+		Default: string(Wait), Update: form.Changeable,
 		Find:    func() string { return string(c.findAfterCrash()) },
 		FoundBy: "detected: the cluster's fence devices, witness or options",
 	}, {
 		Name: deadlineVariable, Value: form.Bind(&f.Deadline, deadline),
 		Meaning: "how long a machine may be silent before the other takes over",
-		Default: "30s", Find: c.findDeadline,
+		Default: "30s", Find: c.findDeadline, Update: form.Changeable,
 		When: form.Condition{Text: "after-crash=takeover", Holds: func() bool { return f.AfterCrash == TakeOver }},
 	}}
 }
@@ -109,7 +121,7 @@ func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable
 		Name: fencingVariable, Value: form.Bind(&f.Way, fenceMethodKind()),
 		Meaning: "how to fence an unresponsive machine: with a new fence device, with a witness and watchdogs, " +
 			"with the cluster's existing fence devices, or not at all",
-		Default: string(Unfenced), Asked: asked, DependsOn: afterCrashVariable,
+		Default: string(Unfenced), Asked: asked, DependsOn: afterCrashVariable, Update: form.Changeable,
 		Find: func() string { return string(f.findMethod(c, workload())) },
 	}, {
 		Name: optionsVariable, Value: form.Bind(&f.Options, fenceOptions),
@@ -119,15 +131,15 @@ func (f *Fencing) variables(c Cluster, workload func() Workload) []form.Variable
 	}, {
 		Name: bmcVariable, Value: form.Bind(&f.BMC, form.Two("addresses", form.Exclusive(form.Address))),
 		Meaning: "the BMCs of the two machines",
-		Default: "10.77.9.11,10.77.9.12", Asked: form.Required, When: with(ByIPMI),
+		Default: "10.77.9.11,10.77.9.12", Asked: form.Required, When: with(ByIPMI), Update: form.Changeable,
 	}, {
 		Name: "bmc-user", Value: form.Bind(&f.BMCUser, form.User),
 		Meaning: "the BMC user that is allowed to control the power",
-		Default: "cluster", When: with(ByIPMI),
+		Default: "cluster", When: with(ByIPMI), Update: form.Changeable,
 	}, {
 		Name: "bmc-options", Value: form.Bind(&f.BMCOptions, bmcOptions),
 		Meaning: "additional parameters for fence_ipmilan",
-		Default: "lanplus=1", Asked: form.Never, When: with(ByIPMI),
+		Default: "lanplus=1", Asked: form.Never, When: with(ByIPMI), Update: form.Changeable,
 	}, {
 		Name: "watchdog", Value: form.Bind(&f.Watchdog, form.File),
 		Meaning: "the watchdog device; if a machine does not have this device, the softdog kernel module is loaded",
@@ -245,13 +257,16 @@ func (f Fencing) check() error {
 
 // FencingSetup returns the arguments for crm cluster fencing setup, or nil if that command need not run for the site.
 func (s Site) FencingSetup(c Cluster) []string {
-	f := s.Fencing
-	if !f.BySetup() || s.Template.Loaded(c) {
+	f, saved := s.Fencing, s.Template.LatestAnswers(c)
+	changesMethod := saved[fencingVariable] != string(f.Way)
+	switch isLoaded := s.Template.Loaded(c); {
+	case isLoaded && changesMethod && f.Way == ByWatchdog: // a running site must get the watchdogs in the right order
+		return []string{"witness"}
+	case !f.BySetup(), isLoaded && !changesMethod:
 		return nil
 	}
-	// A machine saves its answers only after the setup, so equal saved answers show that the setup has already run.
-	saved := s.Template.LatestAnswers(c)
-	sameAnswers := saved[fencingVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options)
+	// The values are stored only after the setup, so equal stored values show that the setup has already run.
+	sameAnswers := !changesMethod && saved[optionsVariable] == fenceOptions.Format(f.Options)
 	if c.HasFenceDevices && sameAnswers {
 		return nil
 	}

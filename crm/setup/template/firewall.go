@@ -73,7 +73,15 @@ func (s Site) FirewallAdvice(c Cluster) string {
 				open = append(slices.Clone(ports), inspect.SyncPort)
 			}
 		}
-		if commands := firewall.OpenCommands(open, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
+		private := []netip.AddrPort{netip.AddrPortFrom(peer, s.Storage.MirrorPort())}
+		for _, from := range s.SharedWith {
+			for _, port := range s.SharedPorts[node] {
+				if !HasAddress(c.Machine(node), from) {
+					private = append(private, netip.AddrPortFrom(from, port))
+				}
+			}
+		}
+		if commands := firewall.OpenCommands(open, private...); commands != nil {
 			lines := append([]string{strings.Join(commands, " && ")}, forward...)
 			advice += fmt.Sprintf("On %s, %s is active. To open them, run there:\n    %s\n",
 				node, firewall, strings.Join(lines, "\n    "))

@@ -32,10 +32,7 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 	if p.Loaded { // the site is already running, so it uses these addresses and ports itself
 		return
 	}
-	if HasAddress(m, p.Tiebreaker) {
-		p.Refuse("the tie-breaker must not be one of the nodes (%s); specify a third host, such as the gateway", m.Node)
-	}
-	p.CheckAddresses(m)
+	p.checkAddresses(m)
 	for _, port := range p.Ports {
 		for _, program := range m.Ports[port.Number] {
 			// An active unit in port.Units is no conflict, because a step of the plan stops it.
@@ -45,23 +42,39 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 			}
 		}
 	}
+	p.checkHosts(m)
+}
+
+// checkHosts refuses a tie-breaker or an NFS server that is of no use to a machine.
+func (p *Planner) checkHosts(m inspect.Machine) {
+	if HasAddress(m, p.Tiebreaker) {
+		p.Refuse("the tie-breaker must not be one of the nodes (%s); specify a third host, such as the gateway", m.Node)
+	}
 	for _, host := range m.Unreachable {
 		p.Refuse("%s got no response from %s; check the address and the firewall", m.Node, host)
 	}
 }
 
-// CheckAddresses refuses the site's virtual IPs if they are in use, or if the machine cannot have them.
-func (p *Planner) CheckAddresses(m inspect.Machine) {
+// checkAddresses refuses the site's virtual IPs if they are in use, or if the machine cannot have them.
+func (p *Planner) checkAddresses(m inspect.Machine) {
 	for _, a := range p.Addresses {
-		switch {
-		case HasAddress(m, a):
-			p.Refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s",
-				m.Node, a)
-		case slices.Contains(m.AddressesInUse, a):
-			p.Refuse("%s found another machine already using %s; choose a free address", m.Node, a)
+		// An address that needs no storage starts as soon as a lost site's configuration names a machine.
+		mayRunAlready := p.Lost && (!p.Values.Workload().Stores() || p.Directors.Sync)
+		if !mayRunAlready || !p.hasAddress(p.Cluster, a) {
+			p.checkFree(m, a)
 		}
 	}
 	p.CheckNetworks(m)
+}
+
+func (p *Planner) checkFree(m inspect.Machine, a netip.Addr) {
+	switch {
+	case HasAddress(m, a):
+		p.Refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s",
+			m.Node, a)
+	case slices.Contains(m.AddressesInUse, a):
+		p.Refuse("%s found another machine already using %s; choose a free address", m.Node, a)
+	}
 }
 
 // CheckNetworks refuses a virtual IP that does not fit the machine's subnets or the chosen NIC.

@@ -8,7 +8,14 @@ import (
 	"systole/resources/plaintext"
 )
 
-const NodesVariable = "nodes"
+const (
+	NodesVariable = "nodes"
+	// CloneVariable names a clone of another site that this one relies on.
+	CloneVariable = "clone"
+)
+
+// CloneKind parses the variable [CloneVariable]. "new" stands for none.
+var CloneKind = form.ZeroAs("new", form.Matching[string]("a resource", `^[A-Za-z_][\w.-]*$`, "web"))
 
 // Nodes are the machines that can have a site's address. They are two, unless the template is [Template.AnyNumber].
 type Nodes struct {
@@ -42,15 +49,15 @@ func nodesKind(count int) form.Kind[Nodes] {
 	}
 }
 
-func (p *Pair) nodesVariable(c Cluster) form.Variable {
+func (p *Pair) nodesVariable(c Cluster, update form.Update) form.Variable {
 	v := form.Variable{
 		Name: NodesVariable, Value: form.Bind(&p.Nodes, nodesKind(2)),
 		Meaning: "the two machines",
-		Default: "a,b", Asked: form.Required,
+		Default: "a,b", Asked: form.Required, Update: update,
 		Find: func() string { return p.findNodes(c) }, FoundBy: "detected: the cluster's members",
 	}
 	if p.anyNumber {
-		v.Value, v.Update = form.Bind(&p.Nodes, nodesKind(0)), form.Changeable
+		v.Value = form.Bind(&p.Nodes, nodesKind(0))
 		v.Meaning = "the machines that can have the virtual IP"
 	}
 	return v
@@ -60,11 +67,7 @@ func (p *Pair) findNodes(c Cluster) string {
 	if len(c.Machines) != 2 && !p.anyNumber {
 		return ""
 	}
-	var all []string
-	for _, m := range c.Machines {
-		all = append(all, m.Node)
-	}
-	return strings.Join(all, ",")
+	return strings.Join(c.names(), ",")
 }
 
 // FitsOneMachine reports whether the site may be set up in a one-node cluster: the template allows any number of machines, and

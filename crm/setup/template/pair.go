@@ -62,21 +62,31 @@ func (p *Pair) PeerOf(node string) string {
 // NodeList returns the value of the variable nodes, such as "a,b".
 func (p *Pair) NodeList() string { return strings.Join(p.Nodes.List(), ",") }
 
-const addressVariable = "address"
+const (
+	addressVariable    = "address"
+	interfaceVariable  = "interface"
+	tiebreakerVariable = "tiebreaker"
+)
+
+// NewAddress returns the address in changes, if it differs from the site's.
+func (p *Pair) NewAddress(changes form.Answers) (_ netip.Addr, differs bool) {
+	address, err := netip.ParseAddr(changes[addressVariable])
+	return address, err == nil && address != p.Address
+}
 
 // AddressParams returns extra parameters for the virtual IP resource, each after a space. Templates may override it.
 func (Pair) AddressParams() string { return "" }
 
-// AddressVariables returns address, nodes and interface. The argument says whether --update can change the address.
-func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable {
+// AddressVariables returns address, nodes and interface. The argument says when the machines can change.
+func (p *Pair) AddressVariables(c Cluster, nodes form.Update) []form.Variable {
 	return []form.Variable{{
 		Name: addressVariable, Value: form.Bind(&p.Address, form.Exclusive(form.Address)),
 		Meaning: "the virtual IP that clients connect to; choose an unused address",
-		Default: "10.77.0.100", Asked: form.Required, Update: address,
-	}, p.nodesVariable(c), {
-		Name: "interface", Value: form.Bind(&p.NIC, form.ZeroAs("auto", form.Device)),
+		Default: "10.77.0.100", Asked: form.Required, Update: form.Changeable,
+	}, p.nodesVariable(c, nodes), {
+		Name: interfaceVariable, Value: form.Bind(&p.NIC, form.ZeroAs("auto", form.Device)),
 		Meaning: `the NIC for the virtual IP; "auto" selects the NIC on the same network as that address`,
-		Default: "eth0", Asked: form.Required, Update: address, DependsOn: addressVariable,
+		Default: "eth0", Asked: form.Required, Update: form.Changeable, DependsOn: addressVariable,
 		Find: func() string { return p.findNIC(c) }, FoundBy: "detected: the machines' networks",
 	}}
 }
@@ -92,19 +102,19 @@ var (
 // after the variables on which the result of workload depends.
 func (p *Pair) FencingVariables(c Cluster, workload func() Workload) []form.Variable {
 	return append(p.Fencing.variables(c, workload), form.Variable{
-		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
+		Name: tiebreakerVariable, Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
 		Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other " +
 			"machine takes over only if it can still reach this host",
-		Default: "none", Asked: form.Never, DependsOn: addressVariable,
+		Default: "none", Asked: form.Never, DependsOn: addressVariable, Update: form.Changeable,
 		Find: func() string { return p.findTiebreaker(c) }, FoundBy: "detected: the default gateway",
 	}, form.Variable{
 		Name: "notify", Value: form.Bind(&p.Notify, mailOrNone),
 		Meaning: "the email address that receives problem notifications",
-		Default: "none", Asked: form.Never,
+		Default: "none", Asked: form.Never, Update: form.Changeable,
 	}, form.Variable{
 		Name: "mail-server", Value: form.Bind(&p.MailServer, mailServer),
 		Meaning: "the mail server for these notifications",
-		Default: "localhost", Asked: form.Never,
+		Default: "localhost", Asked: form.Never, Update: form.Changeable,
 	})
 }
 

@@ -3,7 +3,6 @@ package template
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"systole/crm/exit"
@@ -16,6 +15,8 @@ import (
 type Plan struct {
 	Steps  map[string][]Step // by node, in their order
 	Loaded bool              // the cluster has the site's configuration
+	// Lost is true if it has that from before a restore, and all machines are new. The site is not Loaded then.
+	Lost bool
 	// Creator is the node that creates the passwords and the data. There is none once the site is loaded.
 	Creator string
 	// Properties are the steps that set cluster properties, just before the configuration is loaded.
@@ -32,17 +33,6 @@ type Handover struct {
 	Data string
 	// Awaits are the nodes that must be prepared first.
 	Awaits []string
-}
-
-// Pending returns the nodes on which the administrator must run --apply next. Call it only if [Plan.LoadsOn] is false.
-func (p Plan) Pending() []string {
-	if p.Handover == nil {
-		return slices.Sorted(maps.Keys(p.Steps))
-	}
-	if p.Handover.Awaits != nil {
-		return p.Handover.Awaits
-	}
-	return []string{p.Creator}
 }
 
 // LoadsOn reports whether a node is to load the configuration now.
@@ -63,7 +53,8 @@ type Planner struct {
 }
 
 func (s Site) planner(c Cluster) *Planner {
-	return &Planner{Site: s, Cluster: c, Plan: Plan{Steps: map[string][]Step{}, Loaded: s.Template.Loaded(c)}}
+	plan := Plan{Steps: map[string][]Step{}, Loaded: s.Template.Loaded(c), Lost: s.Template.Lost(c)}
+	return &Planner{Site: s, Cluster: c, Plan: plan}
 }
 
 // Plan returns the steps, or all reasons why the site cannot run on these machines.
@@ -79,12 +70,15 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 	}
 	s.Values.Plan(p)
 	p.checkTrials()
-	if p.Loaded {
-		p.checkUnchanged()
-	} else {
+	if !p.Loaded {
 		p.Properties = slices.Concat(p.Properties, s.CrashSettings(c, s.Fencing.AfterCrash == Wait), s.voteSteps(c))
 	}
 	return p.Plan, p.err()
+}
+
+func errNotAMember(node string) error {
+	return exit.Errorf(exit.Unsatisfied, "nodes: %s is not a cluster member that runs resources; "+
+		"join it, or specify nodes= (crm cluster status lists the members)", node)
 }
 
 func (p *Planner) err() error { return exit.With(exit.Unsatisfied, errors.Join(p.problems...)) }
@@ -99,21 +93,4 @@ func (p *Planner) Add(node string, s Step) {
 	if !slices.ContainsFunc(p.Steps[node], s.Equal) {
 		p.Steps[node] = append(p.Steps[node], s)
 	}
-}
-
-// checkUnchanged refuses --apply with changed answers for a site that is already in the CIB. Such a site keeps its configuration
-// and its files, so the new answers would have no effect.
-func (p *Planner) checkUnchanged() {
-	before, err := p.Template.render(p.Template.LatestAnswers(p.Cluster))
-	// Different answers are fine if they lead to steps, as for a replacement machine whose disk has another name.
-	changesNothing := before.Answers != p.Answers && len(p.Steps) == 0
-	if err == nil && before.Configuration == p.Configuration && !changesNothing {
-		return
-	}
-	remedy := "crm configure edit"
-	if len(p.Template.Changeable()) > 0 {
-		remedy = "--update or " + remedy
-	}
-	p.Refuse("this site is already configured in the cluster, but with different values (see %s); "+
-		"use %s to change a running site", p.Answers.Path, remedy)
 }

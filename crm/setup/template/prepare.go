@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"systole/crm/service/inspect"
-	"systole/crm/setup/template/form"
 )
 
 // This file plans the steps of --apply that prepare each machine, and checks that it has the required software. A site is
@@ -19,8 +18,9 @@ func (p *Planner) PrepareMachines(storage func(Side)) {
 	for _, m := range p.Cluster.Machines {
 		inPair := slices.Contains(p.Nodes.List(), m.Node)
 		switch {
-		case m.Error != "" && (inPair || p.Fencing.Way == ByWatchdog):
+		case m.Error != "" && !p.Loaded && (inPair || p.Fencing.Way == ByWatchdog):
 			p.Refuse("%s cannot be checked: %s", m.Node, m.Error)
+		case m.Error != "": // it is left for the next run
 		case inPair:
 			p.prepare(m, storage)
 		default:
@@ -31,9 +31,6 @@ func (p *Planner) PrepareMachines(storage func(Side)) {
 
 // prepare plans for one of the site's machines. Steps that may fail come before those that stop a server.
 func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
-	if p.isHalfUpdated(m) {
-		p.Refuse("%s has yet to be updated; run %s there", m.Node, p.Names().Command("--update"))
-	}
 	p.CheckSoftware(m, p.Needs)
 	p.checkNetwork(m)
 	p.testBMC(m)
@@ -78,11 +75,10 @@ func (p *Planner) enableWatchdog(m inspect.Machine) {
 	p.Add(m.Node, Step{What: what, Script: commonTexts.Render("watchdog.sh", p.Fencing)})
 }
 
-// needsAnswersSaved reports whether the machine's saved answers differ and must be replaced. A machine of a loaded site
-// that has no other steps keeps its answers.
+// needsAnswersSaved reports whether the machine's record must be replaced. In a loaded site, only an update does that:
+// it would otherwise mistake the machine's old files for the owner's edits.
 func (p *Planner) needsAnswersSaved(m inspect.Machine) bool {
-	settled := p.Loaded && m.Answers != "" && p.Steps[m.Node] == nil
-	return m.Answers != p.Answers.Text && !settled
+	return m.Answers != p.Answers.Text && !(p.Loaded && m.Answers != "")
 }
 
 // SaveAnswers adds the step that saves the answers, if needed. [Planner.prepare] calls it after the other steps.
@@ -92,32 +88,25 @@ func (p *Planner) SaveAnswers(m inspect.Machine) {
 	}
 }
 
-// isHalfUpdated reports whether only the other machine has run --update. Saving new answers on this one would make a
-// later update mistake its old files for the owner's edits.
-func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
-	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // an AnyNumber site has no files
-		return false
-	}
-	own, latest := p.Template.normalizedAnswers(m), p.Template.normalizedAnswers(p.Cluster.LastPrepared())
-	differs := func(v form.Variable) bool { return v.Update == form.Changeable && own[v.Name] != latest[v.Name] }
-	return slices.ContainsFunc(p.Template.Variables(), differs)
-}
-
 // needsAttribute reports whether a machine lacks [Design.Attribute], and will not get it from the configuration.
 func (p *Planner) needsAttribute(m inspect.Machine) bool {
 	setByLoading := !p.Loaded && slices.Contains(p.IDs("node"), m.Node)
-	return p.Attribute != "" && !p.Admits(m.Node) && !setByLoading
+	wouldStartEarly := p.Lost // its resources are in the CIB already
+	return p.Attribute != "" && !p.Admits(m.Node) && !setByLoading && !wouldStartEarly
 }
 
 // Admits reports whether a node has [Design.Attribute], so that the cluster may run the site there.
 func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
 
 // writeFiles adds steps that write the site's files. A loaded site's files may be edited, so it gets only the missing ones.
+// If a prepared machine and its peer both lack one, the owner has moved it.
 func (p *Planner) writeFiles(m inspect.Machine) (paths []string) {
 	for _, f := range p.Rendered.Files {
 		old, has := m.Files[f.Path]
 		hasItsSecret := f.Path == p.MirrorFile() && m.Answers == p.Answers.Text // see [Pair.ProtectMirror]
-		if !has || !p.Loaded && !hasItsSecret && old.Checksum != inspect.Checksum(f.Text) {
+		isMoved := p.Loaded && m.Answers != "" && !HasFile(p.Cluster.Machine(p.PeerOf(m.Node)), f.Path)
+		isOutdated := !p.Loaded && !hasItsSecret && old.Checksum != inspect.Checksum(f.Text)
+		if !has && !isMoved || isOutdated {
 			p.Add(m.Node, Step{What: "write " + f.Path, File: f})
 			paths = append(paths, f.Path)
 		}
@@ -132,9 +121,12 @@ func (p *Planner) copyFromPeer(m inspect.Machine) {
 		return
 	}
 	peer, mirror := p.Cluster.Machine(p.PeerOf(m.Node)), p.MirrorFile()
+	if peer.Error != "" {
+		p.Refuse("%s gets its files from %s, which cannot be checked: %s", m.Node, peer.Node, peer.Error)
+	}
 	paths := Without(p.SameFiles, []string{mirror})
 	edited := HasFile(peer, mirror) && peer.Files[mirror].Checksum != inspect.Checksum(p.Rendered.Text(mirror))
-	if edited && p.Template.LatestAnswers(p.Cluster)[storageVariable] == p.Storage.Text {
+	if edited && p.Template.SavedAnswers(peer)[storageVariable] == p.Storage.Text {
 		paths = append(paths, mirror)
 	}
 	if len(paths) == 0 {
@@ -163,6 +155,9 @@ func (p *Planner) testBMC(m inspect.Machine) {
 
 // CheckSoftware refuses a machine that lacks a package, a user, a module or a unit.
 func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
+	if m.Error != "" { // an absent machine is checked when it gets its job
+		return
+	}
 	var missing []string
 	for _, pkg := range n.Packages {
 		if !pkg.InstalledOn(m) {
@@ -269,7 +264,7 @@ func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
 // CheckPrograms refuses a machine that lacks one of the owner's programs.
 func (p *Planner) CheckPrograms(m inspect.Machine, n Needs) {
 	for _, path := range n.Programs {
-		if !HasFile(m, path) {
+		if !HasFile(m, path) && m.Error == "" {
 			p.Refuse("%s has no program %s; install it there first", m.Node, path)
 		}
 	}

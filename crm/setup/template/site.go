@@ -1,6 +1,7 @@
 package template
 
 import (
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -123,13 +124,24 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 	q.Template = s.Names().Key()
 	q.Modules = append(q.Modules, "softdog")
 	s.AddQuestions(&q)
+	if s.Template.Loaded(c) { // probing an address takes a second, and one that the site has is not checked
+		q.Addresses = slices.DeleteFunc(q.Addresses, func(a netip.Addr) bool { return s.hasAddress(c, a) })
+	}
 	s.addTrialQuestions(c, &q)
 	for _, f := range s.Rendered.Files {
+		q.Files = append(q.Files, f.Path)
+	}
+	for _, f := range s.Files { // an update may add some
 		q.Files = append(q.Files, f.Path)
 	}
 	storage := append(s.Storage.Disks.List(), s.Storage.kernelDevice(), s.Volume.MarkFile)
 	q.Files = Without(Union(q.Files, storage, []string{s.Fencing.Watchdog}), []string{""})
 	return q
+}
+
+// hasAddress reports whether one of the site's resources has an address in the CIB.
+func (s Site) hasAddress(c Cluster, a netip.Addr) bool {
+	return slices.ContainsFunc(s.IDs("primitive"), func(id string) bool { return c.VirtualIPs[id] == a })
 }
 
 // Statements returns the arguments of the configuration's statements that begin with one of some keywords.
@@ -151,11 +163,13 @@ func (s Site) IDs(keywords ...string) (ids []string) {
 	return ids
 }
 
-// RequiredResources returns the primitives that must be running after node has been prepared. Those in somewhere may run on any
-// node; those in there must run on node itself.
-func (s Site) RequiredResources(node string) (somewhere, there []string) {
-	if i := slices.Index(s.ExtraNodes(), node); i >= 0 {
-		there = s.ExtraMachines[i].Runs
+// RequiredResources returns the primitives that must be running on a prepared node, or on any node for "".
+func (s Site) RequiredResources(node string) []string {
+	if node == "" {
+		return Without(s.IDs("primitive"), s.OptionalResources)
 	}
-	return Without(s.IDs("primitive"), s.OptionalResources), there
+	if i := slices.Index(s.ExtraNodes(), node); i >= 0 {
+		return s.ExtraMachines[i].Runs
+	}
+	return nil
 }

@@ -24,6 +24,15 @@ type Step struct {
 
 func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
 
+// NeedsConsent reports whether the step formats a disk, or decides whose files become the service's data.
+func (s Step) NeedsConsent() bool {
+	switch s.Action.(type) {
+	case datastep.Format, datastep.JoinMirror, datastep.CreateSite, datastep.Fill, datastep.CopyIn:
+		return true
+	}
+	return false
+}
+
 // Work lists the steps before and after one commit to the CIB.
 type Work struct {
 	Before []Step

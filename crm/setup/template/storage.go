@@ -1,7 +1,9 @@
 package template
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -25,6 +27,7 @@ type Storage struct {
 	Minor     int
 
 	NFSOptions string // only for NFS
+	UUID       string // of a shared disk's file system, if it is not derived from the other values
 }
 
 type Source struct {
@@ -55,6 +58,10 @@ func (s Source) text() string { return s.Text }
 
 func parseSource(s string) (Source, error) {
 	isPath := strings.HasPrefix(s, "/")
+	if strings.HasPrefix(s, "shared:/dev/") { // it would pass for an export of the server "shared"
+		return Source{}, errors.New("this template cannot use a shared disk; " +
+			"specify a blank disk of each machine, or an export such as nas:/srv/site")
+	}
 	if server, export, nfs := strings.Cut(s, ":/"); nfs && !isPath {
 		_, err := form.Host.Parse(server)
 		if err == nil && export != "" {
@@ -81,13 +88,28 @@ func parseAnySource(s string) (Source, error) {
 	return Source{Kind: datastep.Shared, Disks: source.Disks, Text: s}, err
 }
 
-const storageVariable = "storage"
+const (
+	storageVariable   = "storage"
+	mirrorVariable    = "mirror"
+	hostnamesVariable = "hostnames"
+	uuidVariable      = "uuid"
+)
+
+// UUIDVariable returns the variable that keeps the UUID of a shared disk when a machine gets another name.
+func (p *Pair) UUIDVariable() form.Variable {
+	uuid := form.Matching[string]("a UUID", `^[0-9a-f-]{36}$`, UUID())
+	return form.Variable{
+		Name: uuidVariable, Value: form.Bind(&p.Storage.UUID, form.ZeroAs("auto", uuid)),
+		Default: "auto", Asked: form.Never, Internal: true,
+		When: form.Condition{Text: "a shared disk", Holds: func() bool { return p.Storage.Kind == datastep.Shared }},
+	}
+}
 
 // StorageVariable returns the variable storage. kind is [MirrorOrNFS] or [AnySource].
 func (p *Pair) StorageVariable(c Cluster, kind form.Kind[Source], meaning string) form.Variable {
 	return form.Variable{
 		Name: storageVariable, Value: form.Bind(&p.Storage.Source, kind), Meaning: meaning,
-		Default: "/dev/sdb", Asked: form.Required,
+		Default: "/dev/sdb", Asked: form.Required, Update: form.ForNewMachine,
 		Find: func() string { return p.joinedValues(c, onlyBlankDisk) }, FoundBy: "detected: the only blank disk of each machine, to be mirrored",
 	}
 }
@@ -111,19 +133,19 @@ func (p *Pair) MirrorVariables(c Cluster) []form.Variable {
 		return major
 	}
 	return []form.Variable{{
-		Name: "mirror", Value: form.Bind(&p.Storage.Mirror, form.Two("addresses", form.Exclusive(form.Address))),
+		Name: mirrorVariable, Value: form.Bind(&p.Storage.Mirror, form.Two("addresses", form.Exclusive(form.Address))),
 		Meaning: "the machines' addresses for DRBD's traffic",
-		Default: "10.77.0.11,10.77.0.12", Asked: form.Required, When: p.withMirror(),
+		Default: "10.77.0.11,10.77.0.12", Asked: form.Required, When: p.withMirror(), Update: form.ForNewMachine,
 		Find: func() string { return p.joinedValues(c, clusterAddress) }, FoundBy: "detected: the cluster's addresses",
 	}, {
-		Name: "hostnames", Value: form.Bind(&p.Storage.Hostnames, form.Two("host names", hostname)),
+		Name: hostnamesVariable, Value: form.Bind(&p.Storage.Hostnames, form.Two("host names", hostname)),
 		Meaning: "the host names of the machines, as printed by uname -n",
-		Default: "{nodes}", Derive: p.NodeList, Asked: form.Never, When: p.withMirror(),
+		Default: "{nodes}", Derive: p.NodeList, Asked: form.Never, When: p.withMirror(), Update: form.ForNewMachine,
 		Find: func() string { return p.joinedValues(c, func(m inspect.Machine) string { return m.Hostname }) },
 	}, {
 		Name: "drbd", Value: form.Bind(&p.Storage.DRBD, form.OneOf("8", "9")),
 		Meaning: "the version of DRBD in the kernel",
-		Default: "8", Asked: form.Never, When: p.withMirror(),
+		Default: "8", Asked: form.Never, When: p.withMirror(), DescribesMachines: true,
 		Find: func() string { return p.CommonValue(c, majorVersion) },
 	}}
 }
@@ -224,7 +246,7 @@ type Volume struct {
 func (p *Pair) NewVolume(mount, markFile, diskOptions string) Volume {
 	s := p.Storage
 	v := Volume{Mount: mount, MarkFile: markFile, Type: "ext4", Options: diskOptions}
-	v.UUID = UUID(p.Names().Group(), p.NodeList(), s.Text)
+	v.UUID = cmp.Or(s.UUID, UUID(p.Names().Group(), p.NodeList(), s.Text))
 	switch s.Kind {
 	case datastep.Mirrored:
 		v.Device = "/dev/drbd" + strconv.Itoa(s.Minor)

@@ -8,7 +8,6 @@ package template
 import (
 	"maps"
 	"path"
-	"slices"
 
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
@@ -35,10 +34,13 @@ type Values interface {
 	Plan(p *Planner)
 	// Warnings are what the user should know before the site is loaded.
 	Warnings(c Cluster) []string
+	// PlanRemoval plans --remove for the machine p.Cluster.Here, and reports errors with p.Refuse. p.Creator is the
+	// machine that deletes the resources, or "" if they are gone.
+	PlanRemoval(p *Planner, by RemovalMode) Removal
 }
 
 // Template describes one kind of site. It is immutable. A command narrows it to one site with [Template.ForSite],
-// completes the answers with [Template.Choose], and passes them to [Template.Render].
+// and completes its values with [Template.Goal].
 type Template struct {
 	Name  catalog.Template
 	Short string // a one-line description
@@ -49,15 +51,12 @@ type Template struct {
 	Main []catalog.Resource
 	// AnyNumber is true if a site may have any number of machines. It then has no storage and no files.
 	AnyNumber bool
-	// New returns empty values. They may also be a [Remover].
+	// New returns empty values.
 	New func() Values
 	// Imply adds the answers that follow from other answers, as bmc= implies after-crash=fence. It may be nil.
 	Imply func(form.Answers)
 	// UpgradeAnswers adds to saved answers what an earlier release did not save. It may be nil.
 	UpgradeAnswers func(form.Answers)
-	// CarryOver copies the lines with changeable variables from a new configuration into the running one. If it is set,
-	// an update with variables changes only those lines. It must be nil for a site with storage.
-	CarryOver func(running, changed string) string
 
 	site    string // the site's name, set by ForSite
 	leading Values // only the variables that decide what to inspect (form.Variable.Leading); nil for an unnamed site
@@ -87,8 +86,12 @@ func (t *Template) variables(v Values, c Cluster) []form.Variable {
 func (t *Template) Variables() []form.Variable { return t.variables(t.newValues(), Cluster{}) }
 
 // Questions returns the inspection that is needed to detect the values of variables.
-func (t *Template) Questions() inspect.Questions {
+// It includes the disks of the site that c remembers, which a new machine may lack.
+func (t *Template) Questions(c Cluster) inspect.Questions {
 	q := t.leadingValues().Questions(Cluster{})
+	if stored, err := parseAnySource(t.LatestAnswers(c)[storageVariable]); err == nil && stored.OnDisks() {
+		q.Files = Union(q.Files, stored.Disks.List())
+	}
 	q.Template = t.Names().Key()
 	return q
 }
@@ -112,7 +115,8 @@ func (t *Template) choose(
 	t.imply(answers)
 	v.Common().Fencing.bmcGiven = answers[bmcVariable] != ""
 	from := form.Sources{Saved: t.LatestAnswers(c), Cluster: c.Machines != nil, Unchecked: c.Unchecked(), Prompt: prompt}
-	if from.Cluster {
+	from.SavedIn = storedOrigin
+	if len(c.Stored[t.Names()].Values) == 0 {
 		from.SavedIn = "saved on " + c.LastPrepared().Node + " in " + t.AnswersFile()
 	}
 	if !t.Loaded(c) {
@@ -134,34 +138,6 @@ func (t *Template) imply(answers form.Answers) {
 
 // AnswersFile is where a machine saves the answers with which it was prepared.
 func (t *Template) AnswersFile() string { return path.Join(inspect.AnswersDir, t.Names().Key()) }
-
-// SavedAnswers returns the answers with which a machine was prepared, plus those that its release did not save.
-func (t *Template) SavedAnswers(m inspect.Machine) form.Answers {
-	answers := form.Read(m.Answers)
-	if m.Answers != "" && t.UpgradeAnswers != nil {
-		t.UpgradeAnswers(answers)
-	}
-	t.imply(answers) // 1.0.0 did not save after-crash
-	return answers
-}
-
-func (t *Template) LatestAnswers(c Cluster) form.Answers { return t.SavedAnswers(c.LastPrepared()) }
-
-// normalizedAnswers returns a machine's answers as this release would save them, or none if they are invalid.
-func (t *Template) normalizedAnswers(m inspect.Machine) form.Answers {
-	s, _ := t.render(t.SavedAnswers(m))
-	return form.Read(s.Answers.Text)
-}
-
-// Loaded reports whether the site is in the CIB: a machine has saved answers, and its resources exist.
-func (t *Template) Loaded(c Cluster) bool {
-	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
-	// A site may consist of only a virtual IP. An unnamed VIP could belong to any template, so it counts only together
-	// with the location constraint that an AnyNumber template creates.
-	hasVIPConstraint := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
-	hasOwnVIP := has(catalog.VIP) && (t.site != "" || t.AnyNumber && hasVIPConstraint)
-	return len(t.LatestAnswers(c)) > 0 && (hasOwnVIP || slices.ContainsFunc(t.Main, has))
-}
 
 // render makes a site with this release's texts. Unanswered variables get their defaults.
 func (t *Template) render(answers form.Answers) (Site, error) {

@@ -12,18 +12,22 @@ import (
 
 // Warnings lists what may surprise the owner about a site that can be loaded.
 func (s Site) Warnings(c Cluster) (warnings []string) {
-	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	for _, node := range s.Nodes.List() {
-		if NetOf(c.Machine(node), s.Address).Device == "" {
-			warn("%s is outside the subnets of %s on %s; check it for a typo, because clients reach it only if it is "+
-				"routed there", s.Address, cmp.Or(s.NIC, "auto"), node)
-		}
-	}
+	warnings = s.addressWarnings(c)
 	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.effectiveTiebreaker(c) {
-		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
-			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
+		warnings = append(warnings, fmt.Sprintf("tiebreaker=%s has no effect, because the cluster keeps its options; "+
+			"set the property two-node-tiebreaker yourself", cmp.Or(chosen, "none")))
 	}
 	return slices.Concat(warnings, s.VoteWarnings(c), s.evaluateTrials(c).warnings, s.Values.Warnings(c))
+}
+
+func (s Site) addressWarnings(c Cluster) (warnings []string) {
+	for _, node := range s.Nodes.List() {
+		if m := c.Machine(node); m.Error == "" && NetOf(m, s.Address).Device == "" {
+			warnings = append(warnings, fmt.Sprintf("%s is outside the subnets of %s on %s; check it for a typo, "+
+				"because clients reach it only if it is routed there", s.Address, cmp.Or(s.NIC, "auto"), node))
+		}
+	}
+	return warnings
 }
 
 // AlertAdvice says how to get mail about failures. It is "" if the cluster has an alert, or the site adds one.
@@ -37,7 +41,9 @@ func (s Site) AlertAdvice(c Cluster) string {
 
 // effectiveTiebreaker returns the tie-breaker that the cluster will have once the site is loaded, or "".
 func (s Site) effectiveTiebreaker(c Cluster) string {
-	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.HasResources {
+	latest, err := s.Template.Latest(c)
+	isChanged := s.Template.hasResources(c) && err == nil && latest.Tiebreaker != s.Tiebreaker
+	if own, set := c.Options.Lookup("two-node-tiebreaker"); (set || c.HasResources) && !isChanged {
 		return own
 	}
 	return form.Address.Format(s.Tiebreaker)

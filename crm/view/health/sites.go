@@ -39,7 +39,7 @@ func outdatedSite(service catalog.Service) problem.Problem {
 		Cause: "Its web server has the configuration of an earlier release, " +
 			"which lets visitors download PHP source, editor backups and dumps",
 		Command: service.Site.Command("--update"),
-		Remedy:  "Upgrade both machines. Then run %s on the active machine, and on the other.",
+		Remedy:  "Upgrade both machines. Then run %s.",
 	}
 }
 
@@ -56,9 +56,15 @@ func (c *finder) unprepared(service catalog.Service) []string {
 }
 
 // explainMissingPreparedNode rewrites an outage and returns true if the only machine on which the service's template was applied
-// is offline. The template refuses to run without that machine.
+// is offline, or if there is none.
 func (c *finder) explainMissingPreparedNode(p *problem.Problem, r *status.Resource) bool {
 	service, _ := c.index.Of(r.BaseID)
+	if service.Site != (catalog.Site{}) && service.LacksMachines() {
+		p.Summary = service.Name + " is down: no machine is prepared for it"
+		p.Cause = "Its machines are new, as after a restore."
+		p.Command, p.Remedy = service.Site.Command("--apply"), "Join all of its machines, and run %s."
+		return true
+	}
 	if !service.LacksStandby() || c.isOnline(service.Prepared()[0]) {
 		return false
 	}
@@ -93,7 +99,7 @@ func unpreparedStandby(service catalog.Service, node string) problem.Problem {
 		Summary: service.Name + " has no standby",
 		Cause:   "Only one machine is prepared for it",
 		Command: service.Site.Command("--apply"), ActOn: node,
-		Remedy: "Run %s on the other machine.",
+		Remedy: "Run %s.",
 	}
 }
 

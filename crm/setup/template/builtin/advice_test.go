@@ -84,3 +84,21 @@ func TestFarmAdmitsRepliesToItsOwnRequests(t *testing.T) {
 		"PREROUTING 0 -p tcp -s 192.0.2.10 --sport 443 -j CT --notrack\n",
 		"--permanent --add-rich-rule='rule family=ipv4 source address=192.0.2.10 source-port port=443 protocol=tcp accept'")
 }
+
+func TestFarmAdmitsItsMachinesToTheFilesAndTheDatabase(t *testing.T) {
+	c := grownPair(t)
+	c.Machines[0].Firewall = inspect.UFW
+	grown, _, err := farmUpdate(c, "webs=a,b,c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	advice := grown.To.FirewallAdvice(*c)
+	for _, port := range []string{"2049", "3307", "3308"} {
+		for _, from := range []string{"192.0.2.12", "192.0.2.13"} {
+			wantInOrder(t, advice, "from "+from+" to any port "+port)
+		}
+		if strings.Contains(advice, "allow "+port) {
+			t.Errorf("port %s is open to all:\n%s", port, advice)
+		}
+	}
+}

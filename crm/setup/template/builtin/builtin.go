@@ -3,7 +3,10 @@
 package builtin
 
 import (
+	"slices"
+
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/lamp"
@@ -14,6 +17,14 @@ import (
 
 // Templates are in the order in which crm template lists them.
 var Templates = []*template.Template{vip.Template, service.Template, lvs.Template, lamp.Template}
+
+// Find returns the template with a name.
+func Find(name catalog.Template) (_ *template.Template, known bool) {
+	if i := slices.IndexFunc(Templates, func(t *template.Template) bool { return t.Name == name }); i >= 0 {
+		return Templates[i], true
+	}
+	return nil, false
+}
 
 // Configured completes a snapshot from the CIB, including the field that only package lamp can compute.
 func Configured(c template.Cluster, root *cib.Element, view *effective.View) template.Cluster {

@@ -17,6 +17,7 @@ import (
 type (
 	Cluster  = template.Cluster
 	File     = template.File
+	Goal     = template.Goal
 	Plan     = template.Plan
 	Site     = template.Site
 	Step     = template.Step
@@ -48,8 +49,6 @@ func TestVariablesAreComplete(t *testing.T) {
 				t.Errorf("%s: %s needs a Default and a Meaning", tmpl.Name, v.Name)
 			case (v.When.Text == "") != (v.When.Holds == nil):
 				t.Errorf("%s: the condition of %s needs both Text and Holds", tmpl.Name, v.Name)
-			case len(template.Without(v.AllowedWith, all)) > 0:
-				t.Errorf("%s: %s is beside a variable that does not exist", tmpl.Name, v.Name)
 			case slices.Index(all, v.DependsOn) >= i:
 				t.Errorf("%s: %s follows %s, which comes later", tmpl.Name, v.Name, v.DependsOn)
 			case i > 0 && v.Leading && !tmpl.Variables()[i-1].Leading:

@@ -1,10 +1,11 @@
 package builtin
 
 import (
-	"maps"
+	"errors"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
@@ -14,56 +15,85 @@ import (
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/examples"
 	"systole/crm/setup/template/form"
-	"systole/crm/setup/template/lamp"
-	"systole/crm/status"
 )
 
 // This file runs the commands of a story. It calls the templates in the order in which crm template does.
 
 func checksum(text string) string { return inspect.Checksum(text)[:6] }
 
+// flags are the words of a command that begin with "--".
+type flags []string
+
+func (f flags) has(name string) bool { return slices.Contains(f, "--"+name) }
+
+// jobLimit is how many jobs run before the command is interrupted.
+func (f flags) jobLimit() (n int, isLimited bool) {
+	for _, flag := range f {
+		if text, found := strings.CutPrefix(flag, "--jobs="); found {
+			n, _ = strconv.Atoi(text)
+			return n, true
+		}
+	}
+	return 0, false
+}
+
 func (s *story) command(node, name string, args []string) error {
-	option := func(name string) bool { return slices.Contains(args, "--"+name) }
+	isFlag := func(arg string) bool { return arg[0] == '-' }
+	assignments := slices.DeleteFunc(slices.Clone(args), isFlag)
+	s.flags = template.Without(args, assignments)
 	if i := slices.IndexFunc(examples.All, func(e *examples.Example) bool { return e.Name == name }); i >= 0 {
 		s.show(examples.All[i].Short, examples.All[i].Variables())
 		return nil
 	}
 	t := find(name)
-	if option("show") {
+	if s.flags.has("show") {
 		s.show(t.Short, t.Variables())
 		return nil
 	}
-	answers, err := parse(t, slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a[0] == '-' }))
+	answers, err := parse(t, assignments)
 	if err != nil {
 		return err
 	}
-	if option("paper") {
+	if s.flags.has("paper") {
 		return s.onPaper(t, answers)
 	}
 	var question form.Prompter
-	if option("asks") {
+	if s.flags.has("asks") {
 		question = s.ask
 	}
-	c := s.snapshot(node, t.Questions())
-	if option("update") || option("remove") {
-		if err := t.CheckExists(c, answers); err != nil {
-			return err
-		}
-	}
-	reinspect := func(q inspect.Questions) (Cluster, error) { return s.snapshot(node, q), nil }
-	if t, err = t.ForSite(answers, c, question, reinspect); err != nil {
-		return err
-	}
-	c = s.snapshot(node, t.Questions())
+	t, c, err := s.findSite(node, t, answers, question)
 	switch {
-	case option("update") && t.Updatable(c, answers):
-		return s.update(t, c, answers)
-	case option("remove") && option("keep-storage"):
-		return s.remove(t, c, template.ByMount)
-	case option("remove"):
-		return s.remove(t, c, template.ByCopy)
+	case err != nil:
+		return err
+	case s.flags.has("remove"):
+		return s.remove(t, c)
+	case s.flags.has("update") && !t.Loaded(c) && !t.Lost(c):
+		return exit.Errorf(exit.Unsatisfied, "%s to update", t.Absent())
 	}
 	return s.apply(t, c, answers, question)
+}
+
+func (s *story) findSite(
+	node string, t *Template, answers form.Answers, question form.Prompter,
+) (_ *Template, c Cluster, err error) {
+	c = s.snapshot(node, t.Questions(Cluster{}))
+	named := t.Named(answers, c)
+	switch {
+	case s.flags.has("remove"):
+		t = named
+	case s.flags.has("update") && answers[template.NameVariable] != "" && !named.Exists(c):
+		return nil, c, exit.Errorf(exit.NoSuch, "%s", named.Missing(c))
+	default:
+		reinspect := func(q inspect.Questions) (Cluster, error) { return s.snapshot(node, q), nil }
+		if t, err = t.ForSite(answers, c, question, reinspect); err != nil {
+			return nil, c, err
+		}
+	}
+	c = s.snapshot(node, t.Questions(c.ForSite(t.Names())))
+	if why := c.Unchecked(); why != "" && len(c.Machines) == 2 && !t.Loaded(c) && !s.flags.has("remove") {
+		return nil, c, exit.Errorf(exit.Unavailable, "%s", why)
+	}
+	return t, c, nil
 }
 
 func (s *story) show(short string, variables []form.Variable) {
@@ -98,62 +128,105 @@ func (s *story) onPaper(t *Template, answers form.Answers) error {
 	return nil
 }
 
-func (s *story) apply(t *Template, c Cluster, answers form.Answers, question form.Prompter) error {
-	choices, err := t.Choose(answers, c, question)
+// inspectFor inspects the machines for all that a goal's plans need.
+func (s *story) inspectFor(g Goal, c Cluster) (Site, Cluster, error) {
+	site, err := g.Site(c)
 	if err != nil {
-		return err
+		return site, c, err
+	}
+	c = s.snapshot(c.Here, site.Questions(c))
+	site, err = g.Site(c)
+	return site, c, err
+}
+
+func (s *story) rollout(g Goal, c Cluster) (template.Rollout, Cluster, error) {
+	_, c, err := s.inspectFor(g, c)
+	if err != nil {
+		return template.Rollout{}, c, err
+	}
+	r, err := g.Rollout(c)
+	return r, c, err
+}
+
+func (s *story) apply(t *Template, c Cluster, given form.Answers, question form.Prompter) error {
+	g, choices, err := t.Goal(given, c, question, today)
+	if err != nil {
+		reason, _, _ := strings.Cut(err.Error(), "; these can change") // the list grows
+		return exit.Errorf(exit.Of(err), "%s", reason)
 	}
 	var values strings.Builder
 	for _, choice := range choices {
 		values.WriteString(choice.Name + "=" + choice.Value + " (" + choice.Origin + ")\n")
 	}
-	s.out.say("values:")
-	s.out.text("values on "+c.Here, values.String())
-	site, err := t.Render(answers, c, today)
-	if err != nil {
+	if choices != nil {
+		s.out.say("values:")
+		s.out.text(fmt.Sprint("values ", t.Loaded(c)), values.String())
+	}
+	r, c, err := s.rollout(g, c)
+	if err == nil {
+		err = s.preview(r, c)
+	}
+	if err != nil || len(s.flags) == 0 { // without a flag, the command only prints
 		return err
 	}
-	s.last = placeOf(site.Answers)
-	c = s.snapshot(c.Here, site.Questions(c))
-	plan, err := site.Plan(c)
-	if err != nil {
+	if risk := r.Site.Acceptance; risk.Question != "" && !r.Loaded && !r.Lost {
+		s.out.say("with --yes: %s", risk.Refusal)
+		s.out.say("after a yes at the prompt:")
+		g.Answers[risk.Variable] = "yes"
+		if r, c, err = s.rollout(g, c); err != nil {
+			return err
+		}
+	}
+	s.last = placeOf(r.Site.Answers)
+	if err := s.beforeJobs(t, r, c); err != nil {
 		return err
 	}
-	s.printPlan(site, plan, c)
-	if site.FencingSetup(c) != nil {
-		s.configure("primitive fence-all stonith:fence_dummy")
-	}
-	s.carryOut(s.machine(c.Here), s.last, plan.Steps[c.Here]...)
-	c = s.snapshot(c.Here, site.Questions(c))
-	if plan, err = site.Plan(c); err != nil {
+	if err := s.runJobs(g, r, c.Here); err != nil {
 		return err
 	}
-	if plan.LoadsOn(c.Here) {
-		s.load(site, plan, c)
+	if r.Skipped == nil {
+		s.checkSecondRun(t, c.Here, given)
 	}
-	somewhere, here := site.RequiredResources(c.Here)
-	s.out.say("pending: %s; awaited: %s, here %s", plan.Pending(), somewhere, here)
 	return nil
 }
 
-func (s *story) printPlan(site Site, plan Plan, c Cluster) {
-	if args := site.FencingSetup(c); args != nil {
+// preview prints the plan, and tries its changes of the configuration on a copy.
+func (s *story) preview(r template.Rollout, c Cluster) error {
+	if args := r.Site.FencingSetup(c); args != nil {
 		s.out.say("first: fencing setup %s", args)
 	}
-	for _, node := range slices.Sorted(maps.Keys(plan.Steps)) {
-		if node == c.Here {
-			s.out.steps("to do on "+node, plan.Steps[node])
-		} else {
-			s.out.say("to do on %s: %d steps", node, len(plan.Steps[node]))
-		}
-	}
-	if h := plan.Handover; h != nil {
+	s.printJobs(r)
+	if h := r.Handover; h != nil {
 		s.out.say("%s", h.Data)
 	}
-	if !plan.Loaded {
-		s.out.say("creator: %s; price:", plan.Creator)
-		s.out.text("price", site.FailoverSummary(c))
-		s.warn(site.Warnings(c))
+	if !r.Loaded {
+		s.out.say("creator: %s; price:", r.Creator)
+		s.out.text("price", r.Site.FailoverSummary(c))
+	}
+	warnings := r.Warnings
+	for _, job := range r.Jobs {
+		if job.Update == nil {
+			continue
+		}
+		warnings = template.Union(warnings, job.Update.Warnings)
+		if job.Update.Active {
+			if _, err := job.Update.Apply(clitext.NewDraft(s.draft.Configuration()), s.parser(r.Site)); err != nil {
+				return err
+			}
+		}
+	}
+	s.warn(warnings)
+	return nil
+}
+
+func (s *story) printJobs(r template.Rollout) {
+	var jobs []string
+	for _, job := range r.Jobs {
+		jobs = append(jobs, string(job.Task)+" "+job.Node)
+	}
+	s.out.say("jobs: [%s]", strings.Join(jobs, ", "))
+	for _, m := range r.Skipped {
+		s.out.say("skipped: %s: %s", m.Node, m.Reason)
 	}
 }
 
@@ -163,150 +236,126 @@ func (s *story) warn(warnings []string) {
 	}
 }
 
-func (s *story) load(site Site, plan Plan, c Cluster) {
-	var work Work
-	if plan.Handover != nil {
-		work = plan.Handover.Work
+// beforeJobs sets up the fencing, and stores the values unless a job must do that.
+func (s *story) beforeJobs(t *Template, r template.Rollout, c Cluster) error {
+	if r.Site.FencingSetup(c) != nil {
+		s.configure("primitive fence-all stonith:fence_dummy")
 	}
-	work.Before = slices.Concat(plan.Properties, work.Before)
-	s.work(c.Here, work, func() {
-		s.out.say("load on %s:", site.Members())
-		s.out.text("site.crm", site.Script())
-		if risk := site.Acceptance; risk.Question != "" {
-			s.out.say("with --yes: %s", risk.Refusal)
-			s.out.say("after a yes at the prompt:")
-			s.out.text("site.crm", site.WithDate(risk.Configuration))
-		}
-		s.out.quote(site.Assumed)
-		s.configure(site.Script())
-		s.activate(s.last, plan.Creator)
-		s.checkCatalog(site)
-	})
-	generated := slices.DeleteFunc([]string{"wordpress db_password", "wordpress admin_password", "db test_passwd"},
-		func(secret string) bool { return !slices.Contains(site.Secrets, secret) })
-	s.out.say("generated: %q", generated)
-	s.out.quote(site.Serving + "\n" + site.Afterwards)
-}
-
-// checkCatalog holds the names in the texts against those by which the daemon knows a site.
-func (s *story) checkCatalog(site Site) {
-	var known []string
-	for _, service := range catalog.Read(status.Unpack(s.root(), time.Time{})) {
-		for _, part := range service.Parts {
-			for _, r := range part.Primitives {
-				if service.Site == site.Names() {
-					known = append(known, r.BaseID)
-				}
-			}
-		}
-	}
-	for _, id := range template.Without(site.IDs("primitive"), known) {
-		if !strings.HasPrefix(id, "fence-") {
-			s.t.Errorf("the daemon does not count %s as a part of %s", id, site.Names().Key())
-		}
-	}
-}
-
-func (s *story) work(node string, w Work, commit func()) {
-	s.out.steps("before", w.Before)
-	s.out.steps("after an error", w.Undo)
-	s.carryOut(s.machine(node), s.last, w.Before...)
-	commit()
-	s.out.steps("after", w.After)
-	s.carryOut(s.machine(node), s.last, w.After...)
-}
-
-func (s *story) update(t *Template, c Cluster, changes form.Answers) error {
-	u, err := t.Update(c, changes, today)
-	if err != nil {
-		reason, _, _ := strings.Cut(err.Error(), ", only ") // the list grows
-		return exit.Errorf(exit.Of(err), "%s", reason)
-	}
-	s.last = placeOf(u.To.Answers)
-	if !u.Done() {
-		c = s.snapshot(c.Here, u.To.Questions(c))
-		if err := s.updateHere(u, c); err != nil {
+	switch {
+	case r.Rebuilds, r.Lost && !r.Site.IsStored(c):
+		edit, err := r.Site.Rebuilding(c)
+		if err != nil {
 			return err
 		}
-	}
-	s.warn(u.To.VoteWarnings(c))
-	s.out.say("next: %q; to be applied on: %s", u.Next, u.UnpreparedNodes(c))
-	if u.NextIsOlder {
-		s.out.say("it must be upgraded first")
+		return s.commit(r.Site, edit, c, r.Site.Values.Workload().Stores())
+	case !r.Loaded:
+		s.store(r.Site, c, r.Lost)
+	case len(c.Stored[t.Names()].Values) == 0 && c.Unchecked() == "":
+		latest, err := t.Latest(c)
+		s.store(latest, c, false)
+		return err
 	}
 	return nil
 }
 
-func (s *story) updateHere(u Update, c Cluster) error {
-	here := s.machine(c.Here)
-	plan, err := u.Plan(c)
-	if err != nil {
-		return err
+func (s *story) store(site Site, c Cluster, isRebuilding bool) {
+	if site.MayStore(c) {
+		stored := catalog.Stored{Values: form.Read(site.Answers.Text), IsRebuilding: isRebuilding}
+		s.draft.Replace(site.Names().Store(s.draft.Configuration(), stored))
 	}
-	revisions, _ := u.Revisions(here.read)
-	if change, isWebSite := lamp.ChangeOf(u, c); isWebSite {
-		if err := change.CheckRoot(revisions); err != nil {
-			return err
-		}
-		if conversion, converts := change.Conversion(); converts {
-			s.out.say("first: %s", conversion)
-		}
-	}
-	s.warn(plan.Warnings)
-	for _, r := range revisions {
-		s.out.say("revise %s; check: %q; skipped: %q", r.Path, r.Check, r.Skipped)
-		s.out.text("revise "+r.Path+checksum(r.After), differences(r.Before, r.After))
-		s.write(here, File{Path: r.Path, Text: r.After})
-	}
-	s.work(c.Here, plan.Work, func() {
-		if u.Active {
-			err = s.merge(u, plan)
-		}
-	})
-	if err != nil {
-		return err
-	}
-	s.out.text("afterwards", plan.Afterwards)
-	s.out.steps("last", []Step{u.Finish()})
-	s.carryOut(here, s.last, u.Finish())
-	return nil
 }
 
-func (s *story) merge(u Update, plan template.UpdatePlan) error {
-	parsed := func(script string) *cib.Element {
-		draft := clitext.NewDraft(cib.Empty().Configuration())
-		if err := draft.Load(draftable(u.To.WithDate(script)), clitext.LoadUpdate); err != nil {
-			s.t.Fatal(err)
-		}
-		return draft.Configuration()
-	}
+// commit makes an edit, prints what it changes, and stores the site's values.
+func (s *story) commit(site Site, edit template.Edit, c Cluster, isRebuilding bool) error {
 	before := s.shown()
-	merged, skipped, err := plan.Merge(parsed(plan.Base), s.draft.Configuration(), parsed(plan.Wanted))
+	skipped, err := edit.Apply(s.draft, s.parser(site))
 	if err != nil {
 		return err
-	}
-	s.draft.Replace(merged)
-	for _, node := range u.NewNodeStatements() {
-		s.configure("node " + strings.Join(node.Args(), " "))
 	}
 	s.out.say("commit; skipped: %q", skipped)
 	s.out.quote(differences(before, s.shown()))
+	s.store(site, c, isRebuilding)
 	return nil
 }
 
-func (s *story) remove(t *Template, c Cluster, by template.RemovalMode) error {
-	site, err := t.SiteToRemove(c)
+func (s *story) parser(site Site) func(string) (*cib.Element, error) {
+	return func(text string) (*cib.Element, error) {
+		draft := clitext.NewDraft(cib.Empty().Configuration())
+		err := draft.Load(site.Assumed+"\n"+draftable(site.WithDate(text)), clitext.LoadUpdate)
+		return draft.Configuration(), err
+	}
+}
+
+var errInterrupted = errors.New("interrupted")
+
+func (s *story) runJobs(g Goal, r template.Rollout, here string) error {
+	limit, isLimited := s.flags.jobLimit()
+	for i, job := range r.Jobs {
+		if isLimited && i == limit {
+			return errInterrupted
+		}
+		own := g
+		if job.Node != here {
+			var err error
+			if own, err = g.Bind(find(string(g.Template.Name))); err != nil {
+				return err
+			}
+		}
+		if err := s.runJob(own, job); err != nil {
+			return fmt.Errorf("on %s: %w", job.Node, err)
+		}
+	}
+	return nil
+}
+
+// unfinished begins a line that no story should have, unless it says why.
+const unfinished = "UNFINISHED"
+
+// checkSecondRun plans the same command again, which must find nothing to do.
+func (s *story) checkSecondRun(t *Template, node string, given form.Answers) {
+	t, c, err := s.findSite(node, find(string(t.Name)), given, nil)
+	var g Goal
+	var r template.Rollout
+	if err == nil {
+		g, _, err = t.Goal(given, c, nil, today)
+	}
+	if err == nil {
+		r, _, err = s.rollout(g, c)
+	}
+	if err != nil || r.Jobs != nil || !r.Loaded {
+		s.out.say("%s: a second run has %d jobs, and the error %v", unfinished, len(r.Jobs), err)
+	}
+}
+
+func (s *story) removalMode() template.RemovalMode {
+	if s.flags.has("keep-storage") {
+		return template.ByMount
+	}
+	return template.ByCopy
+}
+
+func (s *story) remove(t *Template, c Cluster) error {
+	if !t.Exists(c) {
+		s.out.say("there is nothing to remove: %s", t.Missing(c))
+		return nil
+	}
+	g, err := t.Remembered(c)
+	if err == nil {
+		_, c, err = s.inspectFor(g, c)
+	}
 	if err != nil {
 		return err
 	}
-	s.last = placeOf(site.Answers)
-	r, err := site.Removal(s.snapshot(c.Here, site.Questions(c)), by)
+	g, r, err := g.Removals(c, s.removalMode())
 	if err != nil {
 		return err
 	}
-	s.work(c.Here, r.Work, func() {})
-	s.out.quote(r.Outcome)
-	s.out.say("next: %q", r.Next)
+	s.printJobs(r)
+	s.last = placeOf(r.Site.Answers)
+	if err := s.runJobs(g, r, c.Here); err != nil {
+		return err
+	}
+	s.draft.Replace(t.Names().Forget(s.draft.Configuration()))
 	return nil
 }
 

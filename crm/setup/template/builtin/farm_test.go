@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/lamp"
@@ -73,6 +74,7 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	}
 
 	c.Machines[0].Answers, c.Machines[1].Answers, c.Here = grown.To.Answers.Text, grown.To.Answers.Text, "c"
+	c.Machines[0].Sites = map[string]inspect.Saved{lampPair: {Text: grown.To.Answers.Text, Written: time.Now()}}
 	c.Machines[0].Rendered, c.Machines[1].Rendered = new(grown.Finish().Record.Text), new(grown.Finish().Record.Text)
 	_, plan, err := planned(c, "lamp-pair")
 	if err != nil {
@@ -110,7 +112,6 @@ func TestFarmIsRefused(t *testing.T) {
 		{"webs=a,c", "usermod -u 33 www-data on c", func(c *Cluster) { c.Machines[2].Users["www-data"] = "48" }},
 		{"webs=a,b", "files-nfs", func(c *Cluster) { c.NFSServer = "files-nfs" }},
 		{"webs=a,b", "resource name lvs", func(c *Cluster) { c.Resources = append(c.Resources, "lvs") }},
-		{"webs=a,b", "on the active machine first", func(c *Cluster) { c.Machines[0].Files[lamp.SubstituteMarker] = inspect.File{} }},
 	} {
 		c := grownPair(t)
 		if tc.spoil != nil {
@@ -119,6 +120,14 @@ func TestFarmIsRefused(t *testing.T) {
 		if _, _, err := farmUpdate(c, tc.changes); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %v, want %q", tc.changes, err, tc.want)
 		}
+	}
+}
+
+func TestSubstituteIsNotTheActiveMachine(t *testing.T) {
+	c := grownPair(t)
+	c.Machines[0].Files[lamp.SubstituteMarker] = inspect.File{}
+	if u, err := update(c, "a", "webs=a,b"); err != nil || u.Active || !u.AwaitsLeader {
+		t.Errorf("a machine that mounts the site over NFS would change it: %v", err)
 	}
 }
 

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/admin/change"
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/datastep"
@@ -23,19 +25,20 @@ import (
 
 // world is a cluster of machines, with its configuration.
 type world struct {
-	t          *testing.T
-	machines   []*machine
-	voters     int
-	draft      *clitext.Draft
-	attributes map[string]map[string]string
-	clock      time.Time
+	t        *testing.T
+	machines []*machine
+	voters   int
+	draft    *clitext.Draft
+	joined   int // how many machines ever have; it numbers their addresses
+	clock    time.Time
 }
 
 // machine is all that could be known of one machine.
 type machine struct {
 	inspect.Machine
-	texts map[string]string   // of the files that steps or their owner have written
-	tried inspect.TrialResult // how its trials end; they pass if it is zero
+	number int
+	texts  map[string]string   // of the files that steps or their owner have written
+	tried  inspect.TrialResult // how its trials end; they pass if it is zero
 }
 
 // installed are the files of all packages that any template needs.
@@ -44,8 +47,10 @@ var installed = strings.Fields(`/usr/sbin/apache2 /etc/apache2/mods-enabled/php*
 	/usr/share/wordpress/wp-content/themes/*/style.css /usr/sbin/drbdadm /sbin/mkfs.ext4 /sbin/mount.nfs
 	/usr/sbin/rpc.nfsd /usr/sbin/fence_ipmilan /usr/bin/ipmitool /var/lib/postgresql`)
 
+const thisRelease = "1.5.0"
+
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, draft: clitext.NewDraft(cib.Empty().Configuration()), attributes: map[string]map[string]string{}}
+	w := &world{t: t, draft: clitext.NewDraft(cib.Empty().Configuration())}
 	w.join("a")
 	w.join("b")
 	return w
@@ -53,14 +58,20 @@ func newWorld(t *testing.T) *world {
 
 // join adds a Debian machine with Apache, MariaDB, PostgreSQL and a blank disk. The first has the most data.
 func (w *world) join(node string) {
-	number := len(w.machines) + 1
+	w.joined++
+	w.machines = append(w.machines, newMachine(node, w.joined))
+	w.voters++
+}
+
+func newMachine(node string, number int) *machine {
 	net := func(device, format string) inspect.Net {
 		return inspect.Net{Device: device, Address: netip.MustParsePrefix(fmt.Sprintf(format, number))}
 	}
 	running := func(name string) inspect.Unit { return inspect.Unit{Name: name, Enabled: true, Active: true} }
 	postgres := []string{"postgres"}
 	m := inspect.Machine{
-		Node: node, Release: "1.2.0", Rendered: new(""), Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
+		Node: node, Release: thisRelease, TakesJobs: true, Rendered: new(""),
+		Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 		Nets:     []inspect.Net{net("ens3", "192.0.2.1%d/24"), net("ens4", "10.1.0.%d/24"), net("ens3", "2001:db8::1%d/64")},
 		Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 		Disks: []inspect.Disk{
@@ -96,9 +107,7 @@ func (w *world) join(node string) {
 	for _, file := range append(installed, "/dev/vda", "/dev/vdb") {
 		m.Files[file] = inspect.File{Path: file}
 	}
-	w.machines = append(w.machines, &machine{Machine: m, texts: map[string]string{}})
-	w.attributes[node] = map[string]string{}
-	w.voters++
+	return &machine{Machine: m, number: number, texts: map[string]string{}}
 }
 
 func (w *world) machine(node string) *machine {
@@ -160,12 +169,15 @@ func (h *machine) try(trials []inspect.Trial, units map[string]inspect.Unit) (al
 
 // snapshot is the cluster as a command on one node finds it.
 func (w *world) snapshot(here string, q inspect.Questions) Cluster {
-	c := Cluster{Here: here, Voters: w.voters, Attributes: w.attributes, Addresses: map[string]netip.Addr{}}
+	c := Cluster{Here: here, Voters: w.voters, Addresses: map[string]netip.Addr{}}
+	c.Attributes = map[string]map[string]string{}
+	view := effective.Read(w.root(), time.Time{})
 	for _, h := range w.machines {
 		c.Machines = append(c.Machines, h.answer(q))
 		c.Addresses[h.Node] = h.Nets[0].Address.Addr()
+		c.Attributes[h.Node] = view.Node(h.Node)
 	}
-	return Configured(c, w.root(), effective.Read(w.root(), time.Time{}))
+	return Configured(c, w.root(), view)
 }
 
 func (w *world) root() *cib.Element { return cib.New("cib").Append(w.draft.Configuration()) }
@@ -195,12 +207,42 @@ func draftable(script string) string {
 
 // configure adds crm text to the configuration.
 func (w *world) configure(script string) {
-	if err := w.draft.Load(draftable(script), clitext.LoadUpdate); err != nil {
+	nodeStatement := regexp.MustCompile(`(?m)^node (\S+) attributes (\S+)=(\S+)$`)
+	if err := w.draft.Load(draftable(nodeStatement.ReplaceAllString(script, "")), clitext.LoadUpdate); err != nil {
 		w.t.Fatal(err)
 	}
-	for _, set := range regexp.MustCompile(`(?m)^node (\S+) attributes (\S+)=(\S+)`).FindAllStringSubmatch(script, -1) {
-		w.attributes[set[1]][set[2]] = set[3]
+	for _, set := range nodeStatement.FindAllStringSubmatch(script, -1) {
+		w.setAttribute(set[1], set[2], set[3])
 	}
+}
+
+func (w *world) setAttribute(node, name, value string) {
+	statement := clitext.FromArgs([]string{"node", node, "attributes", name + "=" + value})
+	if err := w.draft.Define(statement, clitext.Create); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// editNode replaces a node's element in the configuration. It is deleted if edit returns nil.
+func (w *world) editNode(node string, edit func(*cib.Element) *cib.Element) {
+	configuration := w.draft.Configuration()
+	at := configuration.IndexFunc(func(e *cib.Element) bool { return e.Name() == "nodes" })
+	var nodes []*cib.Element
+	for _, e := range configuration.Children()[at].Children() {
+		if e.Get("uname") == node {
+			e = edit(e)
+		}
+		if e != nil {
+			nodes = append(nodes, e)
+		}
+	}
+	w.draft.Replace(configuration.ReplaceChild(at, configuration.Children()[at].WithChildren(nodes...)))
+}
+
+func (w *world) deleteAttribute(node, name string) {
+	w.editNode(node, func(e *cib.Element) *cib.Element {
+		return catalog.WithoutAttributes(e, []catalog.Attribute{catalog.Attribute(name)})
+	})
 }
 
 func (w *world) shown() string {
@@ -214,7 +256,6 @@ func (w *world) shown() string {
 // place is where a site has its things on a machine.
 type place struct {
 	key     string // of its answers
-	name    string
 	mark    string
 	mounted string // exists where it runs
 	storage map[string]string
@@ -229,10 +270,13 @@ func placeOf(answers File) place {
 	}
 	p := place{key: path.Base(answers.Path), mark: "/etc/systole/site/storage", mounted: "/srv/site/mysql"}
 	if name, ok := strings.CutPrefix(p.key, "service-"); ok {
-		p.name, p.mark, p.mounted = name, "/etc/systole/services/"+name, "/srv/systole/"+name+"/files"
+		p.mark, p.mounted = "/etc/systole/services/"+name, "/srv/systole/"+name+"/files"
 	}
 	first, second, _ := strings.Cut(strings.TrimPrefix(value("storage"), "shared:"), ",")
-	p.storage = map[string]string{"a": first, "b": cmp.Or(second, first)}
+	a, b, _ := strings.Cut(cmp.Or(value("nodes"), "a,b"), ",")
+	if first != "" {
+		p.storage = map[string]string{a: first, b: cmp.Or(second, first)}
+	}
 	return p
 }
 
@@ -241,7 +285,7 @@ func (w *world) activate(p place, node string) {
 	for _, h := range w.machines {
 		h.remove(p.mounted)
 	}
-	if p.storage["a"] != "" {
+	if p.storage != nil {
 		w.write(w.machine(node), File{Path: p.mounted})
 	}
 }
@@ -252,11 +296,25 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) {
 		says := func(words string) bool { return strings.Contains(s.What, words) }
 		switch a := s.Action.(type) {
 		case datastep.SetAttribute:
-			w.attributes[a.Node][a.Name] = a.Value
+			w.setAttribute(a.Node, a.Name, a.Value)
 			continue
 		case datastep.DeleteAttribute:
-			delete(w.attributes[a.Node], a.Name)
+			w.deleteAttribute(a.Node, a.Name)
 			continue
+		case datastep.Resume:
+			w.resume(a.Mounts)
+			continue
+		case datastep.DeleteResources:
+			w.deleteResources(p, a.IDs)
+			continue
+		case datastep.Delete:
+			w.mark(h, p, "returned")
+			w.deleteResources(p, a.Resources)
+			continue
+		case datastep.Format, datastep.JoinMirror, datastep.CreateSite:
+			if strings.HasPrefix(p.storage[h.Node], "/") && h.Disks[1].Use != "" {
+				w.t.Errorf("the disk of %s is in use, but a step does this: %s", h.Node, s.What)
+			}
 		case datastep.SetProperty:
 			w.configure("property " + a.Name + "=" + a.Value)
 			continue
@@ -271,17 +329,21 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) {
 			w.mark(h, p, "mirror")
 		case says("create the database"), says("record that the data"):
 			w.mark(h, p, "data")
-		case says("is writable and unused"):
+		case says("is writable and unused"), says("if it is still there"):
 			w.mark(h, p, "new")
 		case says("format the blank disk"):
 			w.mark(h, p, "new")
 			w.format(h, p, s)
-		case says("delete the resources"):
-			w.mark(h, p, "returned")
-			w.deleteResources(p)
+		case says("remove the template's record"):
+			delete(h.Sites, p.key)
+		case says("move its configuration"):
+			for file := range h.texts {
+				if strings.Contains(s.Script, file) {
+					h.remove(file)
+				}
+			}
 		case says("remove the template's files"):
 			delete(h.Sites, p.key)
-			delete(w.attributes[h.Node], p.key)
 			h.remove(p.mark)
 		case says("feed the watchdog"):
 			h.Watchdog = true
@@ -314,17 +376,20 @@ func (w *world) setAside(h *machine, p place, action datastep.Action) {
 // format gives a disk the UUID that the step names. Both machines see a disk that has one name.
 func (w *world) format(h *machine, p place, s Step) {
 	uuid := regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}`).FindString(fmt.Sprintf("%+v", s))
+	size := int64(7 << 30)
+	if format, _ := s.Action.(datastep.Format); format.SizeKiB > 0 {
+		size = format.SizeKiB << 10
+	}
 	for _, other := range w.machines {
 		if other == h || p.storage[other.Node] == p.storage[h.Node] {
-			other.Volumes[p.storage[h.Node]] = inspect.Volume{ID: strings.ReplaceAll(uuid, "-", ""), Size: 7 << 30}
+			other.Volumes[p.storage[h.Node]] = inspect.Volume{ID: strings.ReplaceAll(uuid, "-", ""), Size: size}
 		}
 	}
 }
 
-func (w *world) deleteResources(p place) {
-	ids := w.snapshot("a", inspect.Questions{}).Resources
+func (w *world) deleteResources(p place, ids []string) {
 	for _, id := range ids {
-		if w.draft.Has(id) && strings.HasPrefix(id+"-", p.name+"-") {
+		if w.draft.Has(id) {
 			if _, err := w.draft.Delete(id); err != nil {
 				w.t.Fatal(err)
 			}
@@ -401,14 +466,56 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.Disks[1].Size /= 2
 	case "fails":
 		h.Error = "it does not answer"
+	case "returns":
+		h.Error = ""
+	case "lags":
+		h.Release, h.TakesJobs = "1.4.0", false
+	case "upgrades":
+		h.Release, h.TakesJobs = thisRelease, true
 	default:
 		w.t.Fatalf("a machine cannot do that: %s", how)
 	}
 }
 
-// replace puts a new machine in the place of one.
-func (w *world) replace(node string) {
-	fresh := newWorld(w.t)
-	*w.machine(node) = *fresh.machine(node)
-	clear(w.attributes[node])
+// replace puts a new machine in the place of one. With "by NODE", it has another name, address and disk.
+func (w *world) replace(node string, by []string) {
+	h := w.machine(node)
+	w.editNode(node, func(*cib.Element) *cib.Element { return nil })
+	if len(by) == 0 {
+		*h = *newMachine(node, h.number)
+		return
+	}
+	w.joined++
+	*h = *newMachine(by[1], w.joined)
+}
+
+// restore loses all machines, and gives new ones the configuration, as crm cluster restore leaves it.
+func (w *world) restore(nodes []string) {
+	withoutValues := catalog.WithoutValues(w.root(), time.Time{})
+	for _, site := range withoutValues {
+		w.draft.Replace(site.Store(w.draft.Configuration(), catalog.Stored{}))
+	}
+	for _, h := range w.machines {
+		if keepsAttributes := len(withoutValues) > 0 && h.Node == nodes[0]; !keepsAttributes {
+			w.editNode(h.Node, func(*cib.Element) *cib.Element { return nil })
+		}
+	}
+	w.machines, w.voters = nil, 0
+	for _, node := range nodes {
+		w.join(node)
+	}
+}
+
+// resume ends the pause of a service.
+func (w *world) resume(mounts []string) {
+	configuration := w.draft.Configuration()
+	for _, group := range configuration.Child("resources").Children() {
+		for _, member := range group.Children() {
+			if slices.Contains(mounts, member.ID()) {
+				cleared := change.DeleteAll(member, change.Attr{Tag: "meta_attributes", Name: catalog.PausedMeta})
+				configuration = change.With(configuration, member, cleared)
+			}
+		}
+	}
+	w.draft.Replace(configuration)
 }

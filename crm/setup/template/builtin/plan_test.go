@@ -42,7 +42,7 @@ func debianPair() *Cluster {
 	c.Attributes = map[string]map[string]string{"a": {lampPair: "prepared"}, "b": {lampPair: "prepared"}}
 	for node, address := range map[string]string{"a": "192.0.2.11", "b": "192.0.2.12"} {
 		m := inspect.Machine{
-			Node: node, Release: "1.1.0", Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
+			Node: node, Release: thisRelease, TakesJobs: true, Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 			Nets:     []inspect.Net{{Device: "ens3", Address: netip.MustParsePrefix(address + "/24")}, {Device: "ens4", Address: netip.MustParsePrefix("10.1.0.1/24")}},
 			Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30, ReadsAsZeros: true}},
@@ -71,13 +71,14 @@ func planned(c *Cluster, command string) (Site, Plan, error) {
 	if err == nil {
 		t, err = t.ForSite(answers, *c, nil, func(inspect.Questions) (Cluster, error) { return *c, nil })
 	}
+	var g Goal
 	if err == nil {
-		_, err = t.Choose(answers, *c, nil)
+		g, _, err = t.Goal(answers, *c, nil, today)
 	}
 	if err != nil {
 		return Site{}, Plan{}, err
 	}
-	site, err := t.Render(answers, *c, today)
+	site, err := g.Site(*c)
 	if err != nil {
 		return site, Plan{}, err
 	}
@@ -300,11 +301,8 @@ func TestLoadedSite(t *testing.T) {
 	if output := prepare(t, c, 1, "lamp-pair"); output != "" {
 		t.Errorf("the old machine's steps:\n%s", output)
 	}
-	if _, _, err := planned(c, "lamp-pair address=192.0.2.20"); err == nil || !strings.Contains(err.Error(), "crm configure edit") {
-		t.Errorf("another address: %v", err)
-	}
 	if _, _, err := planned(c, "lamp-pair hostnames=x,y"); err == nil {
-		t.Error("host names that change no file are accepted")
+		t.Error("another host name is accepted for the machine that has the data")
 	}
 }
 

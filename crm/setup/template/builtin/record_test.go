@@ -34,7 +34,7 @@ func (s *story) plays(lines ...string) string {
 func (s *story) succeeds(lines ...string) string {
 	s.t.Helper()
 	output := s.plays(lines...)
-	if strings.Contains(output, "exit status") {
+	if strings.Contains(output, "exit status") || strings.Contains(output, unfinished) {
 		s.t.Fatal(output)
 	}
 	return output
@@ -57,7 +57,7 @@ func (s *story) fileHas(node, path string, parts ...string) {
 func (s *story) isUpToDate(command string) {
 	s.t.Helper()
 	for _, node := range []string{"a", "b"} {
-		if output := s.succeeds(node + ": " + command); strings.Contains(output, "last:") || !strings.Contains(output, `next: ""`) {
+		if output := s.succeeds(node + ": " + command); !strings.HasSuffix(output, "jobs: []\n") {
 			s.t.Errorf("%s is not up to date:\n%s", node, output)
 		}
 	}
@@ -65,7 +65,7 @@ func (s *story) isUpToDate(command string) {
 
 // earlierService has other values from the shared texts than today's, and an edit of its owner in each.
 func earlierService(t *testing.T) *story {
-	s := newStory(t, "a: "+applyService, "b: "+applyService)
+	s := newStory(t, "a: "+applyService)
 	for _, node := range []string{"a", "b"} {
 		s.succeeds(node+" edits "+serviceRecord+" 8M 4M", node+" edits "+mirrorFile+" 8M 4M",
 			node+" edits "+serviceRecord+" threshold=3 threshold=5", node+` edits `+mirrorFile+` "target 1M" "target 2M"`)
@@ -76,37 +76,34 @@ func earlierService(t *testing.T) *story {
 
 func TestChangedTextReachesASiteAndKeepsItsEdits(t *testing.T) {
 	s := earlierService(t)
-	s.has("the standby's answer", s.plays("b: service --update"), "on the active machine first")
-	s.has("the active machine's answer", s.succeeds("a: service --update"), `next: "b"`)
-	s.succeeds("b: service --update")
+	s.has("the plan on the standby", s.succeeds("b: service --update"), "jobs: [match a, match b]")
 	s.has("the configuration", s.shown(), "migration-threshold=3", "resource-stickiness=7")
 	s.fileHas("a", mirrorFile, "c-min-rate 8M", "c-fill-target 2M")
 	s.fileHas("b", mirrorFile, "c-min-rate 8M", "c-fill-target 2M")
 	s.isUpToDate("service --update")
 }
 
-func TestReplacementTakesTheRecordOfItsPeer(t *testing.T) {
+func TestReplacementGetsTheTextsOfItsUpdatedPeer(t *testing.T) {
 	s := earlierService(t)
 	s.succeeds("b is replaced", "b: service --apply name=pg storage=/dev/disk/by-id/a,/dev/vdb")
-	s.fileHas("b", mirrorFile, "c-min-rate 4M", "disk /dev/vdb;")
-	s.succeeds("b takes over", "b: service --update")
 	s.has("the configuration", s.shown(), "migration-threshold=3")
 	s.fileHas("b", mirrorFile, "c-min-rate 8M", "disk /dev/vdb;")
 }
 
 // A standby merges no configuration, so it must not remember one that the cluster has yet to get.
 func TestStandbyRemembersTheConfigurationOfItsPeer(t *testing.T) {
-	s := newStory(t, "a: "+usualLamp+" --apply", "b: lamp-pair --apply")
+	s := newStory(t, "a: "+usualLamp+" --apply")
 	s.succeeds("a edits "+lampRecord+" threshold=3 threshold=5", "b edits "+lampRecord+" threshold=3 threshold=5",
 		"edit threshold=3 threshold=5")
-	s.has("the standby's answer", s.succeeds("b: lamp-pair --update"), `next: "a"`)
+	s.succeeds("a lags")
+	s.has("the standby's answer", s.succeeds("b: lamp-pair --update"), "jobs: []", "skipped: a", "skipped: b")
 	s.succeeds("b takes over", "b: lamp-pair --update")
 	s.has("the configuration", s.shown(), "migration-threshold=3")
 }
 
 func TestRecordCountsOnlyWithItsAnswers(t *testing.T) {
 	for _, spoil := range []string{"edits " + lampRecord + " { }", "edits " + lampRecord + " title=WordPress title=Other"} {
-		s := newStory(t, "a: "+usualLamp+" --apply", "b: lamp-pair --apply")
+		s := newStory(t, "a: "+usualLamp+" --apply")
 		before := s.machine("a").texts[apacheFile]
 		s.succeeds("a edits "+lampRecord+" 64M 32M", "a "+spoil, "a edits "+apacheFile+" 64M 32M", "a: lamp-pair --update")
 		if got, want := s.machine("a").texts[apacheFile], strings.Replace(before, "64M", "32M", 1); got != want {

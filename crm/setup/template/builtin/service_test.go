@@ -116,14 +116,14 @@ func TestUsedStorageIsNeverFilledAgain(t *testing.T) {
 		{datastep.HasData, stopUnits, "Nothing is copied"},
 		{datastep.HasData, func(*Cluster) {}, "has been in the cluster before"},
 		{datastep.Returned, stopUnits, "has been in the cluster before"},
-		{datastep.Formatted, func(c *Cluster) { c.Machines[1].Answers = "from=b\n" }, "both machines are set to use their own data"},
+		{datastep.Formatted, func(c *Cluster) { c.Machines[1].Answers = "from=b\n" }, "awaits [b]"},
 	} {
 		c := formattedPair(t, story.mark)
 		story.change(c)
 		_, plan, err := planned(c, pg)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = stepTexts(plan.Handover.Before) + plan.Handover.Data
+			got = stepTexts(plan.Handover.Before) + plan.Handover.Data + fmt.Sprint(" awaits ", plan.Handover.Awaits)
 		}
 		if !strings.Contains(got, story.want) {
 			t.Errorf("%s: want %q, got %s", story.mark, story.want, got)
@@ -134,8 +134,8 @@ func TestUsedStorageIsNeverFilledAgain(t *testing.T) {
 func TestHandoverWaitsForWatchdogs(t *testing.T) {
 	c := formattedPair(t, datastep.Formatted)
 	c.Voters = 3
-	if _, plan, err := planned(c, pg+" fencing=watchdog"); err != nil || !slices.Equal(plan.Pending(), []string{"b"}) {
-		t.Errorf("%v: next is %s", err, plan.Pending())
+	if _, plan, err := planned(c, pg+" fencing=watchdog"); err != nil || !slices.Equal(plan.Handover.Awaits, []string{"b"}) {
+		t.Errorf("%v: the handover is %+v", err, plan.Handover)
 	}
 }
 
@@ -265,7 +265,7 @@ func namedService(t *testing.T, c *Cluster) *Template {
 func TestRepeatedUpdateCopiesNothing(t *testing.T) {
 	c := loadedPair(t)
 	for _, copies := range []bool{true, false} {
-		u, err := namedService(t, c).Update(*c, map[string]string{"dirs": pgData + ",/etc/postgresql"}, today)
+		u, err := updateOf(namedService(t, c), c, map[string]string{"dirs": pgData + ",/etc/postgresql"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +298,6 @@ func TestUpdateComparesAnAddedDirectory(t *testing.T) {
 		{none, some, add + " from=a", copies},
 		{some, none, add + " from=b", "copies only from the active machine"},
 		{some, none, add + " from=c", "not one of the machines"},
-		{some, none, "from=b", "cannot change from"},
 		{some, more, "dirs=" + pgData + "/15", "copy " + pgData + "/15 of a"},
 	} {
 		c := loadedPair(t)
@@ -312,7 +311,7 @@ func TestUpdateComparesAnAddedDirectory(t *testing.T) {
 			changes[name] = value
 		}
 		var w template.UpdatePlan
-		u, err := namedService(t, c).Update(*c, changes, today)
+		u, err := updateOf(namedService(t, c), c, changes)
 		if err == nil {
 			w, err = u.Plan(*c)
 		}
@@ -342,11 +341,11 @@ func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 		{loadedPair(t), true}, {idle(formattedPair(t, datastep.Returned), "a"), true}, {idle(formattedPair(t, datastep.Formatted), "a"), true},
 		{idle(formattedPair(t, datastep.Returned), "b"), false}, {idle(formattedPair(t, datastep.HasData), "a"), false}, {replaced, false},
 	} {
-		site, err := namedService(t, story.Cluster).SiteToRemove(*story.Cluster)
+		goal, err := namedService(t, story.Cluster).Remembered(*story.Cluster)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := site.Removal(*story.Cluster, template.ByCopy)
+		r, err := goal.Removal(*story.Cluster, template.ByCopy)
 		if err != nil || strings.Contains(stepTexts(r.After), "enable and start") != story.starts {
 			t.Errorf("%d: %v\n%s", i, err, stepTexts(r.After))
 		}
@@ -355,8 +354,8 @@ func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 
 func TestReturnedServiceDoesNotStartTwice(t *testing.T) {
 	c := formattedPair(t, datastep.Returned)
-	site, _ := namedService(t, c).SiteToRemove(*c)
-	if _, err := site.Removal(*c, template.ByCopy); !strings.Contains(fmt.Sprint(err), "running on b") {
+	goal, _ := namedService(t, c).Remembered(*c)
+	if _, err := goal.Removal(*c, template.ByCopy); !strings.Contains(fmt.Sprint(err), "running on b") {
 		t.Errorf("got %v", err)
 	}
 }

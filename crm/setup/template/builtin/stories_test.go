@@ -21,9 +21,11 @@ import (
 // Each story begins with a new pair of machines, a and b, and has these lines:
 //
 //	NODE: TEMPLATE [--apply | --update | --remove [--keep-storage]] NAME=VALUE…   runs a command
+//	NODE: TEMPLATE --apply --jobs=N …   is interrupted after N jobs; without any flag, a command only plans
 //	NODE released TEMPLATE NAME=VALUE…   has a site with these saved answers
-//	NODE joins, NODE is replaced, NODE takes over, or one of the verbs in [world.change]
+//	NODE joins, NODE is replaced [by NODE], NODE takes over, or one of the verbs in [world.change]
 //	voters NUMBER
+//	restore NODE…   loses all machines, and restores the configuration on new ones
 //	configure CRM-TEXT
 //	edit OLD NEW   replaces a text in the configuration
 //
@@ -46,8 +48,9 @@ func TestStories(t *testing.T) {
 // story is a world in which commands are typed.
 type story struct {
 	*world
-	out  *transcript
-	last place // of the site that a command has meant last
+	out   *transcript
+	flags flags // of the command that runs
+	last  place // of the site that a command has meant last
 }
 
 // wordsOf splits a line at the spaces outside quotes.
@@ -70,6 +73,8 @@ func (s *story) play(line string) {
 		}
 	case node == "voters":
 		s.voters, _ = strconv.Atoi(words[1])
+	case node == "restore":
+		s.restore(words[1:])
 	case node == "configure":
 		s.configure(strings.TrimPrefix(line, "configure "))
 	case node == "edit":
@@ -79,7 +84,7 @@ func (s *story) play(line string) {
 	case words[1] == "joins":
 		s.join(node)
 	case words[1] == "is":
-		s.replace(node)
+		s.replace(node, words[3:])
 	case words[1] == "takes":
 		s.activate(s.last, node)
 	case words[1] == "released":

@@ -9,6 +9,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
 	"systole/crm/setup/template/lamp"
 	"systole/crm/setup/template/merge"
 )
@@ -29,7 +30,16 @@ func update(c *Cluster, node string, changes ...string) (Update, error) {
 	t := find(lampPair)
 	answers, _ := parse(t, changes)
 	c.Here = node
-	return t.Update(*c, answers, today)
+	return updateOf(t, c, answers)
+}
+
+// updateOf returns the update of the machine c.Here.
+func updateOf(t *Template, c *Cluster, changes form.Answers) (Update, error) {
+	g, _, err := t.Goal(changes, *c, nil, today)
+	if err != nil {
+		return Update{}, err
+	}
+	return g.Update(*c)
 }
 
 // The files of the site that the tests look at.
@@ -131,7 +141,7 @@ func TestEditsOfTheConfigurationAreKept(t *testing.T) {
 		u, _ := update(cluster, "a", c.change)
 		plan := updatePlan(t, u, cluster)
 		edited := configuration(t, strings.ReplaceAll(u.From.Script(), c.from, c.to))
-		merged, skipped := merge.Configuration(configuration(t, u.To.WithDate(plan.Base)), edited, configuration(t, u.To.WithDate(plan.Wanted)))
+		merged, skipped := merge.Configuration(configuration(t, u.To.WithDate(plan.Texts[0])), edited, configuration(t, u.To.WithDate(plan.Texts[1])))
 		got, err := clitext.NewDraft(merged).Show(nil, nil, clitext.ShowOptions{})
 		got += fmt.Sprint(skipped)
 		for _, want := range c.want {
@@ -144,25 +154,14 @@ func TestEditsOfTheConfigurationAreKept(t *testing.T) {
 
 func TestOrderOfAnUpdate(t *testing.T) {
 	c := firstSite("apache")
-	refused := func(want, node string, changes ...string) {
-		t.Helper()
-		if _, err := update(c, node, changes...); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s %s: got %v, want %q", node, changes, err, want)
-		}
+	if u, err := update(c, "b"); err != nil || !u.AwaitsLeader {
+		t.Errorf("the standby does not wait for the active machine: %v", err)
 	}
-	refused("on the active machine first", "b")
-	refused("cannot change address", "a", "address=192.0.2.20")
-	c.Machines[1].Release = ""
-	refused("b is offline", "a")
-	c.Machines[1].Release = "1.4.0"
-
 	first, _ := update(c, "a", "host=blog.example.org")
 	c.Machines[0].Answers, c.Machines[0].Rendered = first.Finish().File.Text, new(first.Finish().Record.Text)
-	if _, _, err := planned(c, lampPair); !strings.Contains(fmt.Sprint(err), "b has yet to be updated") {
-		t.Errorf("--apply between the two machines: %v", err)
-	}
 	second, err := update(c, "b")
-	if err != nil || first.Next != "b" || second.Next != "" || second.Done() || !second.Finish().Equal(first.Finish()) {
+	if err != nil || first.Next != "b" || second.Next != "" || second.Done() || second.AwaitsLeader ||
+		!second.Finish().Equal(first.Finish()) {
 		t.Errorf("b does not follow a: %v\n%s", err, second.Finish().File.Text)
 	}
 }

@@ -8,10 +8,9 @@ import (
 const (
 	takesVotes = "let only the machines with data vote, so that the site does not depend on c"
 	newFarm    = "lamp-pair --apply address=192.0.2.10 app=own nodes=a,b webs=a,b,c "
-	pairWithC  = "a: lamp-pair --apply address=192.0.2.10 app=own; b: lamp-pair --apply; c joins; "
+	pairWithC  = "a: lamp-pair --apply address=192.0.2.10 app=own; c joins; "
 	grow       = "a: lamp-pair --update webs=a,b,c"
-	grown      = grow + "; b: lamp-pair --update; c: lamp-pair --apply; "
-	applyOnAll = "; b: lamp-pair --apply; c: lamp-pair --apply"
+	grown      = grow + "; "
 )
 
 // TestVotes judges what the lines of a story after "before" print.
@@ -21,7 +20,7 @@ func TestVotes(t *testing.T) {
 		takes               bool
 	}{
 		"a pair grows":       {before: pairWithC, lines: grow, takes: true},
-		"only once":          {before: pairWithC + grown, lines: "a: lamp-pair --update", want: "--update\nnext:"},
+		"only once":          {before: pairWithC + grown, lines: "a: lamp-pair --update", want: "jobs: []"},
 		"no further machine": {before: pairWithC, lines: "a: lamp-pair --update webs=a,b", want: "commit"},
 		"the owner has chosen": {
 			before: pairWithC + "configure property voting-nodes=all", lines: grow, want: "commit",
@@ -30,7 +29,7 @@ func TestVotes(t *testing.T) {
 			before: pairWithC + "configure node c attributes needs-fencing=true", lines: grow, want: "commit",
 		},
 		"a new farm takes over": {
-			before: "c joins", lines: "a: " + newFarm + "after-crash=takeover" + applyOnAll,
+			before: "c joins", lines: "a: " + newFarm + "after-crash=takeover",
 			want: "If a machine is silent for 30s", takes: true,
 		},
 		"takeover with a witness": {
@@ -38,12 +37,12 @@ func TestVotes(t *testing.T) {
 			lines:  "a: " + newFarm + "after-crash=takeover", want: "works only with two voters",
 		},
 		"watchdogs": {
-			before: "c joins", lines: "a: " + newFarm + "fencing=watchdog" + applyOnAll,
+			before: "c joins", lines: "a: " + newFarm + "fencing=watchdog",
 			want: "watchdog fencing needs those votes",
 		},
 		"watchdogs with a witness": {
 			before: "c joins; w joins; configure node w attributes witness=true",
-			lines:  "a: " + newFarm + "fencing=watchdog" + applyOnAll + "; w: lamp-pair --apply", takes: true,
+			lines:  "a: " + newFarm + "fencing=watchdog", takes: true,
 		},
 	} {
 		s := story{world: newWorld(t), out: newTranscript()}

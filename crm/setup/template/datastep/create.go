@@ -23,6 +23,8 @@ type CreateSite struct {
 	Config   string
 	// Upstream is zero unless WordPress is installed from an archive.
 	Upstream Upstream
+	// KeepsExisting is true if an export may have the site from before its machines were lost. That site is then kept.
+	KeepsExisting bool
 }
 
 func (c CreateSite) Run(ctx context.Context, h Host) error {
@@ -40,7 +42,11 @@ func (c CreateSite) onExport(ctx context.Context, h Host) error {
 	if err := h.uninterrupted(ctx, c.Storage.mount); err != nil {
 		return err
 	}
-	err := h.inOrder(ctx, c.checkExport, c.populate)
+	ops := []operation{c.checkExport, c.populate}
+	if hasSite, _ := exists(c.Layout.path(databaseDir)); hasSite && c.KeepsExisting {
+		ops = []operation{c.Storage.mark(HasData)}
+	}
+	err := h.inOrder(ctx, ops...)
 	_ = h.uninterrupted(ctx, c.Storage.unmount) // if this fails, the cluster simply uses the existing mount
 	return err
 }

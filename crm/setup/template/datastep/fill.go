@@ -21,16 +21,26 @@ const Origin = "origin"
 type Format struct {
 	Service Service
 	SizeKiB int64 // of the file system on a disk; it leaves room for DRBD's metadata
+	// KeepsExisting is true if an export may have the data from before the machines were lost. That data is then kept.
+	KeepsExisting bool
 }
 
 func (f Format) Run(ctx context.Context, h Host) error {
 	s := f.Service.Storage
 	if s.Kind == NFS {
-		return f.Service.locked(ctx, h, s.whileMounted(f.checkExport, s.mark(Formatted)))
+		return f.Service.locked(ctx, h, s.whileMounted(f.claimExport))
 	}
 	size := fmt.Sprint(f.SizeKiB, "k")
 	mkfs := program("mkfs.ext4", "-q", "-T", "default", "-E", "nodiscard", "-U", s.UUID, s.Source, size)
 	return f.Service.locked(ctx, h, s.checkBlank, s.mark(Formatted), mkfs)
+}
+
+func (f Format) claimExport(ctx context.Context, h Host) error {
+	s := f.Service.Storage
+	if used, _ := exists(f.Service.onStorage(filesDir)); used && f.KeepsExisting {
+		return s.mark(HasData)(ctx, h)
+	}
+	return h.inOrder(ctx, f.checkExport, s.mark(Formatted))
 }
 
 func (f Format) checkExport(ctx context.Context, h Host) error {

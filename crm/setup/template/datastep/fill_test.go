@@ -231,6 +231,20 @@ func TestFormatChecksAnExport(t *testing.T) {
 	m.wantUnmounted()
 }
 
+func TestRebuildKeepsTheDataOnAnExport(t *testing.T) {
+	m := newMachine(t, NFS)
+	format := Format{Service: m.Service, KeepsExisting: true}
+	must(t, m.do(format))
+	m.wantMark(Formatted)
+	m.write(m.disk+"/files/table", "written before the loss")
+	before := m.treeAt("", []string{m.disk}, "")
+	must(t, m.do(format))
+	m.wantMark(HasData)
+	wantError(t, m.do(Fill{Service: m.Service, Dirs: m.dirs}), "is in use by now")
+	m.wantTree("the export", m.treeAt("", []string{m.disk}, ""), before)
+	m.wantUnmounted()
+}
+
 func (m *machine) need(programs ...string) {
 	m.Helper()
 	for _, name := range programs {

@@ -48,12 +48,13 @@ func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFile
 	}
 	exceptions := ""
 	for _, dir := range kept.writable {
-		exceptions += "-path " + shellQuote("./"+dir) + " -prune -o "
+		exceptions += "-path " + ShellQuote("./"+dir) + " -prune -o "
 	}
-	return fmt.Sprintf(protectionText, shellQuote(local.dir), exceptions)
+	return fmt.Sprintf(protectionText, ShellQuote(local.dir), exceptions)
 }
 
-func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// ShellQuote makes one word of a shell command of any text.
+func ShellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 func (c ownCopy) runProtection(change protection) operation {
 	return program("sh", c.record, string(change), c.self())

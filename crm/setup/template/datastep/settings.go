@@ -15,6 +15,8 @@ type (
 	StartResources struct{ IDs []string }
 	// StopResources stops resources, and waits for that.
 	StopResources struct{ IDs []string }
+	// DeleteResources stops resources, and then deletes them. A group comes before its members.
+	DeleteResources struct{ IDs []string }
 )
 
 func (s SetProperty) Run(ctx context.Context, h Host) error {
@@ -32,3 +34,10 @@ func (s DeleteAttribute) Run(ctx context.Context, h Host) error {
 func (s StartResources) Run(ctx context.Context, h Host) error { return h.Cluster.Start(ctx, s.IDs) }
 
 func (s StopResources) Run(ctx context.Context, h Host) error { return h.Cluster.Stop(ctx, s.IDs) }
+
+func (d DeleteResources) Run(ctx context.Context, h Host) error {
+	if err := h.Cluster.Stop(ctx, d.IDs); err != nil {
+		return err
+	}
+	return h.Cluster.Delete(ctx, d.IDs)
+}

@@ -154,6 +154,16 @@ func TestExportWithASiteIsRefused(t *testing.T) {
 	}
 }
 
+func TestRebuildKeepsTheSiteOnAnExport(t *testing.T) {
+	m := newMachine(t, NFS)
+	m.write(m.disk+"/mysql/table", "written before the loss")
+	before := m.treeAt("", []string{m.disk}, "")
+	must(t, m.do(CreateSite{Storage: m.Storage, Layout: Layout{Dir: m.Storage.Mount}, KeepsExisting: true}))
+	m.wantTree("the export", m.treeAt("", []string{m.disk}, ""), before)
+	m.wantMark(HasData)
+	m.wantUnmounted()
+}
+
 func TestPackagedSiteWithMySQL(t *testing.T) {
 	m := newMachine(t, Mirrored)
 	create := m.newSite()

@@ -38,6 +38,21 @@ func Fill(variables []Variable, answers Answers) (saved string, err error) {
 	return saved, exit.With(exit.DataErr, errors.Join(errs...))
 }
 
+// Explicit returns the canonical text of each variable that applies, with its default if it has no answer. An invalid
+// answer is returned as it is.
+func Explicit(variables []Variable, answers Answers) Answers {
+	f := newState()
+	for _, v := range variables {
+		if !v.isUsed() {
+			continue
+		}
+		if text := cmp.Or(answers[v.Name], v.defaultText()); f.set(v, text) != nil {
+			f.texts[v.Name] = text
+		}
+	}
+	return f.texts
+}
+
 // Prompter asks the user for a variable. An empty reply selects def. wrong is the error in the previous reply.
 type Prompter func(v Variable, def string, wrong error) (string, error)
 
@@ -56,8 +71,11 @@ type Choice struct {
 	Name, Value, Origin string
 }
 
-// FromUser is the origin of a value that was entered at a prompt.
-const FromUser = "your answer"
+// The origins of a value that was entered at a prompt, and of one that was given.
+const (
+	FromUser        = "your answer"
+	FromCommandLine = "command line"
+)
 
 // Choose adds the missing answers, sets the fields, and returns the values of all settable variables with their
 // origins. It repeats a prompt until the reply is valid.
@@ -120,7 +138,7 @@ func newState() state { return state{texts: Answers{}, taken: map[string]string{
 // lookUp finds a value without prompting: on the command line, in the saved answers, by Infer, or by Find.
 func (f state) lookUp(v Variable, answers Answers, from Sources) (c Choice, known bool) {
 	if text, given := answers[v.Name]; given {
-		return Choice{v.Name, text, "command line"}, true
+		return Choice{v.Name, text, FromCommandLine}, true
 	}
 	sameDependency := from.Saved[v.DependsOn] == f.texts[v.DependsOn]
 	if text, saved := from.Saved[v.Name]; saved && sameDependency {

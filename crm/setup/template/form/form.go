@@ -21,6 +21,13 @@ import (
 // Answers are values as text, by the name of their variable.
 type Answers map[string]string
 
+// Add sets a value, unless the variable has one.
+func (a Answers) Add(name, value string) {
+	if a[name] == "" {
+		a[name] = value
+	}
+}
+
 // Variable is one NAME=VALUE setting of a template. It needs Name, Value, Default and, unless it is Internal, Meaning.
 type Variable struct {
 	Name      string
@@ -47,8 +54,8 @@ type Variable struct {
 	DependsOn string
 
 	Update Update
-	// AllowedWith names variables. If --update is given one of them, it also accepts this one, for that run only.
-	AllowedWith []string
+	// DescribesMachines is true if the value is detected again when all machines of a site are new.
+	DescribesMachines bool
 
 	// Internal is true if the variable is saved with the answers, but users cannot set it.
 	Internal bool
@@ -78,10 +85,13 @@ const (
 // Update says whether a running site can get another value.
 type Update int
 
-// What crm template --update does with a variable.
 const (
-	Fixed Update = iota
-	Changeable
+	Fixed      Update = iota
+	Changeable        // at any time
+	// ForNewMachine has a half for each machine of a pair, which changes only when that machine is replaced.
+	ForNewMachine
+	// ForOneRun says how to make a change, and leaves the stored value as it is.
+	ForOneRun
 )
 
 // Kind describes the type of the value, such as "an IP address".

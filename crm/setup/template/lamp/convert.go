@@ -10,7 +10,7 @@ import (
 	"systole/crm/setup/template"
 )
 
-// This file plans the conversion of a running site by --update app=… or archive=…. It replaces the distribution's WordPress
+// This file plans the conversion of a running site by app=… or archive=…. It replaces the distribution's WordPress
 // package with WordPress files on the site's storage, or replaces those files from another archive. Package apply carries it out.
 
 // Conversion says where a site's new WordPress files come from. Exactly one field is set.
@@ -117,6 +117,6 @@ func (u Change) conversionWarnings() []string {
 	if edited == nil {
 		return nil
 	}
-	const warning = "%s has its own edits in %s, so it may not be able to serve the site until you run %s there"
-	return []string{fmt.Sprintf(warning, u.Next, strings.Join(edited, " and "), u.to.Names().Command("--update"))}
+	const warning = "%s has its own edits in %s, so it may not be able to serve the site until it is updated too"
+	return []string{fmt.Sprintf(warning, u.Next, strings.Join(edited, " and "))}
 }

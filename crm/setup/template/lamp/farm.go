@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/service/cluster"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
@@ -82,7 +83,7 @@ func (v *Values) Places(nodes NodeSet) []NodeAddress { return addressesOf(nodes,
 
 // findAddresses detects the variable machines. It keeps a saved address unless the machine reports that it is gone.
 func (v *Values) findAddresses(c template.Cluster) string {
-	known, _ := nodeAddressList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // empty if not a farm
+	known, _ := nodeAddressList.Parse(c.ValuesOf(catalog.Lamp)[machinesVariable]) // empty if not a farm
 	virtual := slices.Collect(maps.Values(c.VirtualIPs))
 	isVirtual := func(n inspect.Net) bool { return slices.Contains(virtual, n.Address.Addr()) }
 	var found []NodeAddress
@@ -172,9 +173,26 @@ func (v *Values) Share() netip.Addr {
 	case v.Address.Is6():
 		return netip.AddrFrom16([16]byte{0xfd, seed[1], seed[2], seed[3], seed[4], seed[5], 15: 1})
 	default: // clouds use the rest of 169.254.0.0/16
-		return netip.AddrFrom4([4]byte{169, 254, 32 + seed[1]%128, 1 + seed[2]%254})
+		return netip.AddrFrom4([4]byte{169, 254, firstShareSubnet + seed[1]%shareSubnets, 1 + seed[2]%254})
 	}
 }
+
+// shareAddress also accepts the link-local addresses that [Values.Share] derives, because a farm keeps its own when
+// the virtual IP changes.
+var shareAddress = form.Kind[netip.Addr]{
+	What: form.Address.What, Format: form.Address.Format,
+	Parse: func(s string) (netip.Addr, error) {
+		if a, err := netip.ParseAddr(s); err == nil && a.Is4() && a.IsLinkLocalUnicast() {
+			if subnet := a.As4()[2]; subnet >= firstShareSubnet && subnet < firstShareSubnet+shareSubnets {
+				return a, nil
+			}
+		}
+		return form.Address.Parse(s)
+	},
+}
+
+// The third byte of a derived IPv4 address is one of these.
+const firstShareSubnet, shareSubnets = 32, 128
 
 // Loopback returns the loopback address in the family of the virtual IP.
 func (v *Values) Loopback() netip.Addr {
@@ -200,7 +218,7 @@ func (v *Values) checkFarm() error {
 		return nil
 	case !v.HasOwnFiles():
 		return errors.New("a farm cannot run the distribution's WordPress; " +
-			"specify app=upstream, which also converts a running site with --update")
+			"specify app=upstream, which also converts a running site")
 	case v.PHP != nil && v.Web != Nginx:
 		return errors.New("php= needs web=nginx, because Apache runs PHP itself; list those machines in webs= instead")
 	case len(v.Directors) == 1:

@@ -51,6 +51,8 @@ func (p planner) prepareStorage(s template.Side) {
 	switch {
 	case !creates:
 		p.PlanSecondSide(s)
+	case p.Storage.IsNFS() && p.Lost:
+		p.createData(s, create+" in "+name+", unless the site is still there")
 	case p.Storage.IsNFS():
 		p.createData(s, create+" in "+name)
 	case s.Mark == datastep.SecondHalf:
@@ -65,7 +67,7 @@ func (p planner) prepareStorage(s template.Side) {
 func (p planner) createData(s template.Side, what string) {
 	v := p.v
 	create := datastep.CreateSite{
-		Storage: s.Storage, Layout: v.layout(), Database: v.Database, Config: databaseFile.path,
+		Storage: s.Storage, Layout: v.layout(), Database: v.Database, Config: databaseFile.path, KeepsExisting: p.Lost,
 	}
 	if v.App == Upstream {
 		create.Upstream = datastep.Upstream{

@@ -11,7 +11,7 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file plans --update for the pair. convert.go and farmupdate.go add to that plan.
+// This file plans the update of the pair. convert.go and farmupdate.go add to that plan.
 
 // unusedWith lists, for each value of app, the variables that do not apply. An update drops their saved answers.
 var unusedWith = map[App][]string{
@@ -36,6 +36,33 @@ func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, change
 	return answers, checkDirection(c, before, after)
 }
 
+// Follow implements [template.Follower].
+func (v *Values) Follow(changes form.Answers, rename func(string) string) {
+	staysFarm := false
+	for name, nodes := range map[string]NodeSet{websVariable: v.Webs, phpVariable: v.PHP, directorsVariable: v.Directors} {
+		if nodes != nil {
+			changes.Add(name, rename(nodes.String()))
+			staysFarm = staysFarm || changes[name] != "none"
+		}
+	}
+	address, differs := v.NewAddress(changes)
+	if differs && v.Host == form.AsHost(v.Address) {
+		changes.Add(hostVariable, form.AsHost(address))
+	}
+	if differs && staysFarm && address.Is4() == v.Address.Is4() { // it is derived from the address, and has mounts
+		changes.Add(shareVariable, v.Share().String())
+	}
+}
+
+// PlanRebuild implements [template.Rebuilder]. The new machines have no certificate, so the URL goes back to HTTP.
+func (v *Values) PlanRebuild(_ template.Site, c template.Cluster, e *template.Edit) {
+	e.Texts[0] = withScheme(e.Texts[0], schemeIn(c))
+}
+
+func withScheme(configuration, scheme string) string {
+	return strings.ReplaceAll(configuration, `url="http://`, `url="`+scheme+`://`)
+}
+
 // Change is a [template.Update] with this template's old and new values. Get it from [ChangeOf].
 type Change struct {
 	template.Update
@@ -50,13 +77,15 @@ func ChangeOf(u template.Update, c template.Cluster) (Change, bool) {
 	return Change{u, from, to, c}, ours
 }
 
-// scheme returns the scheme of the site's URL in the CIB, which crm site https may have changed.
-func (u Change) scheme() string {
-	if strings.HasPrefix(URLIn(u.cluster), "https:") {
+// schemeIn returns the scheme of the site's URL in the CIB, which crm site https may have changed.
+func schemeIn(c template.Cluster) string {
+	if strings.HasPrefix(URLIn(c), "https:") {
 		return "https"
 	}
 	return "http"
 }
+
+func (u Change) scheme() string { return schemeIn(u.cluster) }
 
 func (u Change) URL() string { return u.scheme() + "://" + u.to.Host }
 
@@ -69,10 +98,11 @@ func (u Change) Setup() Setup { return setupOf(u.to, u.To.Rendered) }
 func (v *Values) PlanUpdate(common *template.Planner, update template.Update, plan *template.UpdatePlan) {
 	u, _ := ChangeOf(update, common.Cluster)
 	if u.mustStartSerially() {
-		plan.Wanted = v.configuration(startSerial)
+		plan.Texts[len(plan.Texts)-1] = v.configuration(startSerial)
 	}
-	toCurrentScheme := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
-	plan.Base, plan.Wanted = toCurrentScheme.Replace(plan.Base), toCurrentScheme.Replace(plan.Wanted)
+	for i, text := range plan.Texts {
+		plan.Texts[i] = withScheme(text, u.scheme())
+	}
 	plan.Warnings = slices.Concat(u.conversionWarnings(), u.farmWarnings())
 	plan.Before = u.steps()
 	if u.stopsWordPress() {

@@ -74,6 +74,10 @@ const (
 const ArchiveVariable = "archive"
 
 const (
+	hostVariable       = "host"
+	websVariable       = "webs"
+	phpVariable        = "php"
+	directorsVariable  = "directors"
 	appVariable        = "app"
 	webrootVariable    = "webroot"
 	titleVariable      = "title"
@@ -89,7 +93,7 @@ const (
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	storage := v.StorageVariable(c, template.MirrorOrNFS, "where the database and the uploads are stored: "+
 		"either an NFS export, or a blank disk in each machine (mirrored by DRBD)")
-	return slices.Concat(v.AddressVariables(c, form.Fixed),
+	return slices.Concat(v.AddressVariables(c, form.ForNewMachine),
 		[]form.Variable{storage}, v.MirrorVariables(c), []form.Variable{v.NFSVariable()},
 		v.appVariables(c), v.serverVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload),
 		v.farmVariables(c))
@@ -110,7 +114,7 @@ func (v *Values) onlyWith(text string, apps ...App) form.Condition {
 func (v *Values) appVariables(c template.Cluster) []form.Variable {
 	installed := v.onlyWith("app=wordpress or app=upstream", Packaged, Upstream)
 	return []form.Variable{{
-		Name: "host", Value: form.Bind(&v.Host, form.Host),
+		Name: hostVariable, Value: form.Bind(&v.Host, form.Host),
 		Meaning: "the host name or address in the site's URL",
 		Default: "{address.host}", Derive: func() string { return form.AsHost(v.Address) }, Update: form.Changeable,
 	}, {
@@ -161,12 +165,14 @@ func (v *Values) serverVariables(c template.Cluster) []form.Variable {
 		Default: string(Apache), Asked: form.Required, Find: func() string { return string(findWeb(c)) },
 	}, {
 		Name: "php-settings", Value: form.Bind(&v.PHPSettings, form.Or("none", form.List("paths", form.File))),
-		Default: "none", Asked: form.Never, Internal: true, Find: func() string { return v.findPHPSettings(c) },
+		Default: "none", Asked: form.Never, Internal: true, DescribesMachines: true,
+		Find: func() string { return v.findPHPSettings(c) },
 		When: form.Condition{Text: "web=nginx", Holds: func() bool { return v.Web == Nginx }},
 	}, {
 		Name: "web-user", Value: form.Bind(&v.WebUser, form.User),
 		Meaning: "the user that PHP runs as",
-		Default: webUsers[0], Asked: form.Never, Find: func() string { return v.CommonValue(c, webUser) },
+		Default: webUsers[0], Asked: form.Never, DescribesMachines: true,
+		Find: func() string { return v.CommonValue(c, webUser) },
 	}, {
 		Name: "database", Value: form.Bind(&v.Database, form.File),
 		Meaning: "the database server binary: mariadbd, or MySQL's mysqld",
@@ -183,25 +189,25 @@ func (v *Values) serverVariables(c template.Cluster) []form.Variable {
 
 func (v *Values) farmVariables(c template.Cluster) []form.Variable {
 	return []form.Variable{{
-		Name: "webs", Value: form.Bind(&v.Webs, nodeSet),
+		Name: websVariable, Value: form.Bind(&v.Webs, nodeSet),
 		Meaning: "the machines that serve visitors behind LVS; with none, the active machine serves alone",
 		Default: "none", Asked: form.Never, Update: form.Changeable,
 	}, {
-		Name: "php", Value: form.Bind(&v.PHP, nodeSet),
+		Name: phpVariable, Value: form.Bind(&v.PHP, nodeSet),
 		Meaning: "the machines that run PHP for nginx; with none, each web machine runs its own",
 		Default: "none", Asked: form.Never, Update: form.Changeable,
 	}, {
-		Name: "directors", Value: form.Bind(&v.Directors, nodeSet),
+		Name: directorsVariable, Value: form.Bind(&v.Directors, nodeSet),
 		Meaning: "the machines that can be the LVS director; with none, it is the active machine",
 		Default: "none", Asked: form.Never, Update: form.Changeable,
 	}, {
-		Name: shareVariable, Value: form.Bind(&v.ShareAddress, form.Or("auto", form.Exclusive(form.Address))),
+		Name: shareVariable, Value: form.Bind(&v.ShareAddress, form.Or("auto", form.Exclusive(shareAddress))),
 		Meaning: `a free address at which a farm reaches the active machine; "auto" is one that no router forwards`,
 		Default: "auto", Asked: form.Never, Update: form.Changeable,
 	}, {
 		Name: machinesVariable, Value: form.Bind(&v.Machines, form.Or("none", nodeAddressList)),
 		Meaning: "the addresses and NICs of a farm's machines, in the network of the virtual IP",
-		Default: "none", Asked: form.Never, Update: form.Changeable, Provisional: true,
+		Default: "none", Asked: form.Never, Update: form.Changeable, Provisional: true, DescribesMachines: true,
 		Find: func() string { return v.findAddresses(c) }, FoundBy: "detected: the machines' networks",
 	}}
 }

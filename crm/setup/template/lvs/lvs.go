@@ -2,10 +2,12 @@
 package lvs
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"systole/agents/ipvs/table"
 	"systole/crm/control/catalog"
@@ -20,12 +22,11 @@ var files embed.FS
 var texts = template.NewTexts(files)
 
 var Template = &template.Template{
-	Name:      catalog.LVSTemplate,
-	Short:     "Two machines: LVS directors for real servers that need not be members of the cluster",
-	Noun:      "site",
-	Main:      []catalog.Resource{"directors"},
-	New:       func() template.Values { return &Values{} },
-	CarryOver: carryServices,
+	Name:  catalog.LVSTemplate,
+	Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
+	Noun:  "site",
+	Main:  []catalog.Resource{directors},
+	New:   func() template.Values { return &Values{} },
 }
 
 // Values holds the variables of one site. The Meaning of each entry in Variables explains its field.
@@ -37,6 +38,9 @@ type Values struct {
 	Gateway   netip.Addr // only with [NAT]
 	Check     template.Check
 	Scheduler table.Scheduler
+	// Beside is the clone of another site's directors on the same machines, or "". A kernel has only one sync daemon, and
+	// a standby's turns all forwarding off. So this site is active where that one is, and has no daemon of its own.
+	Beside string
 }
 
 type Forward string
@@ -47,13 +51,23 @@ const (
 	Tunnel Forward = "tun"
 )
 
+const directors catalog.Resource = "directors"
+
 const (
 	serversVariable   = "servers"
 	schedulerVariable = "scheduler"
 )
 
 func (v *Values) Variables(c template.Cluster) []form.Variable {
-	return slices.Concat(v.AddressVariables(c, form.Fixed), []form.Variable{{
+	name := []form.Variable{{
+		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
+		Meaning: "a name that tells this load balancer from the cluster's other sites",
+		Default: "none", Asked: form.Never, Leading: true,
+	}}
+	return slices.Concat(name, v.AddressVariables(c, form.Changeable), []form.Variable{{
+		Name: template.CloneVariable, Value: form.Bind(&v.Beside, template.CloneKind),
+		Default: "new", Asked: form.Never, Internal: true, Find: func() string { return v.findDirectors(c) },
+	}, {
 		Name: serversVariable, Value: form.Bind(&v.Servers, form.List("addresses", form.Exclusive(form.Address))),
 		Meaning: "the real servers",
 		Default: "10.77.0.13,10.77.0.14", Asked: form.Required, Update: form.Changeable,
@@ -98,6 +112,25 @@ func (v *Values) detectForward(m inspect.Machine) string {
 	return string(NAT)
 }
 
+// findDirectors returns the clone of another site whose directors run on this site's machines, or "".
+func (v *Values) findDirectors(c template.Cluster) string {
+	for _, other := range c.Sites(catalog.LVSTemplate) {
+		values := c.ValuesOf(other)
+		isFirst := values[template.CloneVariable] == "" && c.Has(other.ID(directors))
+		if other != v.Names() && isFirst && v.sharesMachineWith(values[template.NodesVariable]) {
+			return other.ID(directors)
+		}
+	}
+	return ""
+}
+
+func (v *Values) sharesMachineWith(nodes string) bool {
+	return len(template.Without(v.Nodes.List(), strings.Split(nodes, ","))) < len(v.Nodes.List())
+}
+
+// Syncs reports whether the standby keeps a copy of the connection table.
+func (v *Values) Syncs() bool { return v.NIC != "" && v.Beside == "" }
+
 // findPage detects the variable check: on port 80, the directors fetch the page "/".
 func (v *Values) findPage() string {
 	if v.Port == 80 {
@@ -119,7 +152,10 @@ func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
 	d.Serving = "The site answers at " + v.Address.String()
 	d.Modules = []string{"ip_vs"}
-	d.Directors = template.Directors{Nodes: v.Nodes.List(), Sync: v.NIC != ""}
+	d.Directors = template.Directors{Nodes: v.Nodes.List(), Sync: v.Syncs()}
+	if v.Beside != "" {
+		d.Assumed = texts.Render("assumed.crm", v)
+	}
 	service := inspect.VirtualService{Address: netip.AddrPortFrom(v.Address, v.Port)}
 	for _, server := range v.Servers {
 		at := netip.AddrPortFrom(server, v.Port)
@@ -142,5 +178,25 @@ func (v *Values) Design() (template.Design, error) {
 // Plan implements [template.Values].
 func (v *Values) Plan(p *template.Planner) {
 	p.CheckCluster()
+	v.checkOtherDirectors(p)
 	p.PrepareMachines(nil)
+}
+
+// checkOtherDirectors refuses machines that are directors already, unless both are, for one site of this template.
+func (v *Values) checkOtherDirectors(p *template.Planner) {
+	for _, other := range p.Cluster.Sites(catalog.LVSTemplate) {
+		nodes := p.Cluster.ValuesOf(other)[template.NodesVariable]
+		isSamePair := slices.Equal(template.Union(strings.Split(nodes, ",")), template.Union(v.Nodes.List()))
+		if other.ID(directors) == v.Beside && !isSamePair && !p.Loaded && !p.Lost {
+			p.Refuse("nodes: %s has its directors on %s; specify these two machines, or two others", other.Key(), nodes)
+		}
+	}
+	farm := p.Cluster.ValuesOf(catalog.Lamp)
+	farmDirectors := cmp.Or(farm["directors"], farm[template.NodesVariable])
+	if farmDirectors == "none" {
+		farmDirectors = farm[template.NodesVariable]
+	}
+	if p.Cluster.Has(catalog.Lamp.ID(catalog.ShareIP)) && v.sharesMachineWith(farmDirectors) && !p.Loaded {
+		p.Refuse("nodes: the farm has its directors on %s; specify two other machines", farmDirectors)
+	}
 }

@@ -10,29 +10,27 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/crm/admin/change"
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/exit"
 	"systole/crm/service/lvs/directorstate"
-	"systole/crm/setup/template"
-	"systole/crm/setup/template/form"
 )
 
-// This file applies --update to the director's parameter services in the CIB. It edits single statements, so that the
+// This file applies changed values to the director's parameter services in the CIB. It edits single statements, so that the
 // owner's other edits and comments survive. The parameter has this form:
 //
 //	virtual tcp 192.0.2.10:80 scheduler=wlc; check tcp; real 10.0.0.11:80; real 10.0.0.12:80
 
-const (
-	directorID = "lvs"
-	// drainTimeout lets a removed server's downloads and keep-alive connections end, which nginx limits to an hour.
-	drainTimeout = "1h"
-)
+// drainTimeout lets a removed server's downloads and keep-alive connections end, which nginx limits to an hour.
+const drainTimeout = "1h"
 
-// editServicesParam returns a copy of the configuration in which the given variables have been applied.
-func (v *Values) editServicesParam(config *cib.Element, given form.Answers, states []directorstate.Node) (*cib.Element, error) {
+func (v *Values) directorID() string { return v.Names().ID(catalog.Director) }
+
+// editServicesParam returns a copy of the configuration in which the changes have been made.
+func (v *Values) editServicesParam(config *cib.Element, changes serviceChanges, states []directorstate.Node) (*cib.Element, error) {
 	path := []func(*cib.Element) bool{
 		func(e *cib.Element) bool { return e.Name() == "resources" },
-		func(e *cib.Element) bool { return e.Find(directorID) != nil }, // the clone
-		func(e *cib.Element) bool { return e.ID() == directorID },
+		func(e *cib.Element) bool { return e.Find(v.directorID()) != nil }, // the clone
+		func(e *cib.Element) bool { return e.ID() == v.directorID() },
 		func(e *cib.Element) bool { return e.IndexFunc(isServices) >= 0 },
 		isServices,
 	}
@@ -44,7 +42,7 @@ func (v *Values) editServicesParam(config *cib.Element, given form.Answers, stat
 		}
 		param = param.Children()[i]
 	}
-	text, err := v.editServices(param.Get("value"), given, states)
+	text, err := v.editServices(param.Get("value"), changes, states)
 	if err != nil {
 		return nil, err
 	}
@@ -55,19 +53,24 @@ func isServices(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("nam
 
 func (v *Values) errNoService() error {
 	return exit.Errorf(exit.Unsatisfied, "the resource %s no longer has the virtual service %s in its parameter "+
-		"services; use crm configure edit", directorID, netip.AddrPortFrom(v.Address, v.Port))
+		"services; use crm configure edit", v.directorID(), netip.AddrPortFrom(v.Address, v.Port))
 }
 
 // editServices edits each virtual service at the site's address and port (TCP and UDP), and leaves the others alone.
-func (v *Values) editServices(text string, given form.Answers, states []directorstate.Node) (_ string, err error) {
+func (v *Values) editServices(text string, changes serviceChanges, states []directorstate.Node) (_ string, err error) {
 	found := false
 	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
 	for i, service := range services {
-		if at, _ := netip.ParseAddrPort(word(service[0], 2)); at != netip.AddrPortFrom(v.Address, v.Port) {
+		at, _ := netip.ParseAddrPort(word(service[0], 2))
+		isOurs := at.Addr() == v.Address || slices.Contains(changes.formerAddresses, at.Addr())
+		if !isOurs || at.Port() != v.Port {
 			continue
 		}
+		if at.Addr() != v.Address {
+			service[0] = strings.Replace(service[0], word(service[0], 2), netip.AddrPortFrom(v.Address, v.Port).String(), 1)
+		}
 		found = true
-		if services[i], err = v.editService(service, given, states); err != nil {
+		if services[i], err = v.editService(service, changes, states); err != nil {
 			return "", err
 		}
 	}
@@ -81,20 +84,20 @@ func (v *Values) editServices(text string, given form.Answers, states []director
 	return strings.Join(slices.Concat(services...), separator), nil
 }
 
-// editService applies the given variables to the statements of one virtual service.
-func (v *Values) editService(service []string, given form.Answers, states []directorstate.Node) ([]string, error) {
+// editService makes the changes in the statements of one virtual service.
+func (v *Values) editService(service []string, changes serviceChanges, states []directorstate.Node) ([]string, error) {
 	// Each part is a statement with the checks and comments after it, so a server's own check stays with it.
 	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
 	head := parts[0]
-	if _, isGiven := given[schedulerVariable]; isGiven {
+	if changes.scheduler {
 		head[0] = withOption(head[0], "scheduler", string(v.Scheduler))
 	}
-	if _, isGiven := given[template.CheckVariable]; isGiven {
+	if changes.check {
 		head = slices.DeleteFunc(head, func(s string) bool { return word(s, 0) == "check" })
 		head = slices.Insert(head, 1, indentOf(service[len(service)-1])+"check "+string(v.Checked()))
 	}
 	parts[0] = head
-	if _, isGiven := given[serversVariable]; !isGiven {
+	if !changes.servers {
 		return slices.Concat(parts...), nil
 	}
 
@@ -123,7 +126,7 @@ func (v *Values) editService(service []string, given form.Answers, states []dire
 		}
 		insertAt, indent = len(kept), indentOf(part[0])
 	}
-	if removesLive && !keepsLive {
+	if removesLive && !keepsLive && !changes.serversAreLost {
 		return nil, exit.Errorf(exit.Unsatisfied, "servers: this list removes the last real server that is up, so nobody "+
 			"would be served; add the new ones first, wait until crm lvs status shows one up, and then remove the old ones")
 	}

@@ -9,7 +9,6 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/service/lvs/directorstate"
-	"systole/crm/setup/template/form"
 )
 
 func TestEditsOfTheServicesAreKept(t *testing.T) {
@@ -17,28 +16,36 @@ func TestEditsOfTheServicesAreKept(t *testing.T) {
 	v.Address = netip.MustParseAddr("192.0.2.10")
 	v.Servers = []netip.Addr{netip.MustParseAddr("192.0.2.21"), netip.MustParseAddr("192.0.2.23")}
 	const virtual = "virtual tcp 192.0.2.10:80"
-	for _, c := range []struct{ name, variable, text, want string }{{
-		"a server's own check goes and stays with it", serversVariable,
+	for _, c := range []struct {
+		name       string
+		changes    serviceChanges
+		text, want string
+	}{{
+		"a server's own check goes and stays with it", serviceChanges{servers: true},
 		virtual + "; real 192.0.2.22; check none; real 192.0.2.21 weight=2; check tcp; sorry 192.0.2.99",
 		virtual + " drain-timeout=1h; real 192.0.2.21 weight=2; check tcp; real 192.0.2.23:80; sorry 192.0.2.99",
 	}, {
-		"the owner's drain-timeout and other services", serversVariable,
+		"the owner's drain-timeout and other services", serviceChanges{servers: true},
 		virtual + " drain-timeout=5s; real 192.0.2.21; real 192.0.2.22; virtual tcp 192.0.2.10:443; real 192.0.2.22",
 		virtual + " drain-timeout=5s; real 192.0.2.21; real 192.0.2.23:80; virtual tcp 192.0.2.10:443; real 192.0.2.22",
 	}, {
-		"comments", serversVariable,
+		"comments", serviceChanges{servers: true},
 		"# the shop's\n" + virtual + "\n  # real 192.0.2.23\n  real 192.0.2.21 # old; real 192.0.2.22",
 		"# the shop's\n" + virtual + "\n  # real 192.0.2.23\n  real 192.0.2.21 # old; real 192.0.2.22\n  real 192.0.2.23:80",
 	}, {
-		"a semicolon in quotes", "check",
+		"a semicolon in quotes", serviceChanges{check: true},
 		virtual + `; check http regex="a\";b"; real 192.0.2.22; check none`,
 		virtual + "; check tcp interval=1s timeout=1s; real 192.0.2.22; check none",
 	}, {
-		"a scheduler that was left out", schedulerVariable,
+		"a scheduler that was left out", serviceChanges{scheduler: true},
 		virtual + " persistent=50; real 192.0.2.22",
 		virtual + " scheduler=rr persistent=50; real 192.0.2.22",
+	}, {
+		"another address", serviceChanges{formerAddresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")}},
+		"virtual tcp 192.0.2.9:80 persistent=50; real 192.0.2.22 weight=2; virtual tcp 192.0.2.8:80; real 192.0.2.22",
+		virtual + " persistent=50; real 192.0.2.22 weight=2; virtual tcp 192.0.2.8:80; real 192.0.2.22",
 	}} {
-		got, err := v.editServices(c.text, form.Answers{c.variable: "given"}, nil)
+		got, err := v.editServices(c.text, c.changes, nil)
 		if err != nil || got != c.want {
 			t.Errorf("%s: %v\ngot  %q\nwant %q", c.name, err, got, c.want)
 		}
@@ -79,7 +86,7 @@ func TestLastLiveServerStays(t *testing.T) {
 			st.Role = control.Active
 		}
 		got, err := v.editServices(virtual+"; real 192.0.2.21; real 192.0.2.22; sorry 192.0.2.99",
-			form.Answers{serversVariable: "given"}, []directorstate.Node{{Directors: []control.Status{st}}})
+			serviceChanges{servers: true}, []directorstate.Node{{Directors: []control.Status{st}}})
 		if c.want == refused {
 			if err == nil || !strings.Contains(err.Error(), "crm lvs status") {
 				t.Errorf("%s: got %q, %v", name, got, err)

@@ -1,24 +1,44 @@
 package merge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"systole/crm/cib"
 )
 
-// Configuration makes a three-way merge of the CIB's resources and constraints. original is what the template rendered earlier,
+// sections are the parts of a configuration that are merged.
+var sections = []string{"resources", "constraints", "alerts"}
+
+// Configuration makes a three-way merge of the CIB's sections. original is what the template rendered earlier,
 // current is what the cluster has now, and wanted is what the template renders today. Where the administrator has changed the
 // same value as the template, the administrator's value stays, and the template's is returned in skipped.
 func Configuration(original, current, wanted *cib.Element) (merged *cib.Element, skipped []string) {
 	var m merger
 	merged = current
-	for i, section := range current.Children() {
-		if name := section.Name(); name == "resources" || name == "constraints" {
-			merged = merged.ReplaceChild(i, m.element(original.Child(name), section, wanted.Child(name)))
+	for _, name := range sections {
+		sectionOf := func(configuration *cib.Element) *cib.Element { return cmp.Or(configuration.Child(name), cib.New(name)) }
+		section := m.element(sectionOf(original), sectionOf(current), sectionOf(wanted))
+		if i := merged.IndexFunc(func(e *cib.Element) bool { return e.Name() == name }); i >= 0 {
+			merged = merged.ReplaceChild(i, section)
+		} else if len(section.Children()) > 0 {
+			merged = merged.Append(section)
 		}
 	}
 	return merged, m.skipped
+}
+
+// Counterparts returns a configuration with those objects of current that wanted has too. As the original of a merge,
+// it makes wanted replace them.
+func Counterparts(current, wanted *cib.Element) *cib.Element {
+	counterparts := cib.New(current.Name())
+	for _, name := range sections {
+		if section := current.Child(name); section != nil {
+			counterparts = counterparts.Append(section.WithChildren(alsoIn(section.Children(), wanted.Child(name))...))
+		}
+	}
+	return counterparts
 }
 
 type merger struct{ skipped []string }

@@ -33,8 +33,8 @@ func (v *Values) showsOldCopy(m inspect.Machine, dir string) bool {
 	return !exists || record.Checksum == inspect.Checksum(datastep.Unfinished)
 }
 
-// HasWorkLeft implements [template.LocalWorker]. Releases up to 1.4.0 left the old copies in place.
-func (v *Values) HasWorkLeft(c template.Cluster, m inspect.Machine) bool {
+// hasOldCopies reports whether a machine still shows its own files. Releases up to 1.4.0 left them in place.
+func (v *Values) hasOldCopies(c template.Cluster, m inspect.Machine) bool {
 	return slices.ContainsFunc(v.dirsToSetAside(), func(dir string) bool {
 		return c.Mounts[dir] != "" && v.showsOldCopy(m, dir)
 	})
@@ -59,9 +59,8 @@ func (p planner) putBackStep(s template.Side) template.Step {
 func (p planner) planOldCopy(s template.Side) {
 	hasSetAside := template.HasFile(s.Machine, p.v.anyAsideFile())
 	switch {
-	case s.Node != p.Cluster.Here && p.Admits(s.Node): // it may run an earlier release, and must not hold up this machine
 	case p.Loaded:
-		if p.v.HasWorkLeft(p.Cluster, s.Machine) {
+		if p.v.hasOldCopies(p.Cluster, s.Machine) {
 			p.Add(s.Node, p.setAsideStep(s))
 		}
 	case p.wasLoaded(): // the resources were deleted, so it is not known which copy will be used

@@ -37,8 +37,14 @@ func (p planner) wasLoaded() bool {
 	return slices.ContainsFunc(p.Nodes.List(), func(node string) bool {
 		mark := p.Side(node).Mark
 		isOrigin := p.Cluster.Attributes[node][string(p.Attribute)] == datastep.Origin
-		return mark == datastep.HasData || mark == datastep.Returned || isOrigin
-	})
+		return mark == datastep.HasData || mark == datastep.Returned || isOrigin && !p.Lost
+	}) || p.hasSurvivingDisk()
+}
+
+// hasSurvivingDisk reports whether the shared disk of a lost service still has its file system.
+func (p planner) hasSurvivingDisk() bool {
+	source := p.Side(p.v.From)
+	return p.Lost && p.Storage.Kind == datastep.Shared && source.HasVolume() && source.Mark != datastep.Formatted
 }
 
 // prepareStorage plans one machine's side of the storage, and stops the units on the machine that is not the source.
@@ -78,12 +84,17 @@ func (p planner) volumeSize() int64 {
 }
 
 func (p planner) planSourceSide(s template.Side) {
-	name, format := s.Storage.Source, datastep.Format{Service: p.serviceOn(s)}
+	name, format := s.Storage.Source, datastep.Format{Service: p.serviceOn(s), KeepsExisting: p.Lost}
 	switch {
-	case s.Mark == datastep.Formatted || p.wasLoaded(): // never format again
+	case s.Mark == datastep.Formatted || s.Mark == datastep.HasData: // never format again
+	case p.hasSurvivingDisk():
+		p.Add(s.Node, sealStep(s))
+	case p.wasLoaded():
 	case s.Mark == datastep.SecondHalf:
 		p.Refuse("%s on %s was set up as the empty half of the mirror; "+
 			"to use the data of %[2]s, erase that disk with wipefs --all", name, s.Node)
+	case p.Storage.IsNFS() && p.Lost:
+		p.Add(s.Node, template.Step{What: "keep the service's data in " + name + ", if it is still there", Action: format})
 	case p.Storage.IsNFS():
 		p.Add(s.Node, template.Step{What: "check that " + name + " is writable and unused", Action: format})
 	case p.MayFormat(s):
@@ -115,14 +126,19 @@ func (p planner) handOver() {
 	}
 	for _, m := range p.Cluster.Machines {
 		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
-		if m.Node != source.Node && wouldRunUnprepared {
+		isOtherSource := p.Template.SavedAnswers(m)[fromVariable] == m.Node // its job replaces that record
+		if m.Node != source.Node && (wouldRunUnprepared || isOtherSource) {
 			p.Handover.Awaits = append(p.Handover.Awaits, m.Node)
 		}
 	}
 	p.checkNFSServer()
 	if p.wasLoaded() {
 		p.Handover.Data = "The service keeps the data that is on the storage already. Nothing is copied."
-		p.checkUnusedSince(source, p.PeerSide(source))
+		if p.Lost { // the units of a new machine have run on files that never were the service's data
+			p.Handover.Before = []template.Step{p.v.takeOverUnits(p.v.Taken(), "stop and disable %s")}
+		} else {
+			p.checkUnusedSince(source, p.PeerSide(source))
+		}
 		return
 	}
 	p.fill(source, p.PeerSide(source))
@@ -130,12 +146,12 @@ func (p planner) handOver() {
 
 // fill plans the steps that stop the units and copy the source's directories to the storage.
 func (p planner) fill(source, peer template.Side) {
-	if p.Cluster.Here == source.Node && p.Template.SavedAnswers(peer.Machine)[fromVariable] == peer.Node {
-		p.Refuse("both machines are set to use their own data; on %s, run %s from=%s first",
-			peer.Node, p.Names().Command("--apply"), source.Node)
-	}
 	dirs, units := p.v.Mounted(), p.v.Taken()
-	p.checkMovable(dirs, nil)
+	var own []string // the mounts of a lost service are in the CIB already
+	if p.Lost {
+		own = p.mountedNow()
+	}
+	p.checkMovable(dirs, own)
 	data, size := dataOn(source.Machine, dirs), p.volumeSize()
 	if size > 0 && data.Bytes > size/10*9 { // leave 10% for the file system's overhead
 		p.Refuse("%s has %s of data, which does not fit on a disk of %d MiB; specify a larger one with storage=",
@@ -168,14 +184,14 @@ func (p planner) checkUnusedSince(source, peer template.Side) {
 	ranLocally := p.runsOn(source) || p.runsOn(peer) || wasReturned
 	if ranLocally || source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf {
 		p.Refuse("%s has been in the cluster before, and its storage may differ from the local files; "+
-			"to start again from those, run %s on both machines", p.Name, p.Names().Command("--remove"))
+			"to start again from those, run %s", p.Name, p.Names().Command("--remove"))
 	}
 }
 
 func (p planner) checkNFSServer() {
 	if other := p.Cluster.NFSServer; p.v.Exports != nil && other != "" && other != p.Names().ID(nfsServer) {
 		p.Refuse("a machine can run only one NFS server, and the cluster has %s; "+
-			"add the exports to its service with --update", other)
+			"add the exports to its service with exports=", other)
 	}
 }
 

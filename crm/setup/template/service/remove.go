@@ -22,7 +22,7 @@ const (
 // fstabMark returns the path of a file that exists once --remove has run with --keep-storage.
 func (v *Values) fstabMark() string { return v.Volume().MarkFile + ".fstab" }
 
-// PlanRemoval implements [template.Remover].
+// PlanRemoval implements [template.Values].
 func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) (r template.Removal) {
 	p := planner{common, v}
 	here := p.Side(p.Cluster.Here)
@@ -79,19 +79,13 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 // local disk unless the storage is kept, and delete the resources.
 func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
 	group := p.Names().Group()
-	fromTemplate := p.Template.OwnResources(p.IDs("group", "clone", "primitive"))
-	ids := slices.DeleteFunc(fromTemplate, func(id string) bool { return !p.Cluster.Has(id) })
-	if foreign := template.Without(p.Cluster.Groups[group], ids); len(foreign) > 0 {
-		p.Refuse("the group %s has members that the template has not made (%s); stop and delete them first",
-			group, commaList(foreign))
-	}
+	ids := p.OwnIDs()
 	mounted := p.mountedNow()
 	if !slices.Equal(template.Union(mounted), p.v.Mounted()) {
 		p.Refuse("the group %s does not mount the directories that the template knows (%s); "+
-			"finish the last --update, or undo your edit", group, strings.Join(p.v.Mounted(), ","))
+			"finish the last change, or undo your edit", group, strings.Join(p.v.Mounted(), ","))
 		return w
 	}
-	slices.Reverse(ids) // a group before its members
 	deletion := datastep.Delete{Service: p.serviceOn(here), Resources: ids}
 	pause, resume := p.pause(here, mounted)
 	w.Undo = []template.Step{resume, p.setAsideStep(here)}

@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"
 )
 
-// This file plans --update for a service. What must be copied is derived from the CIB and never from the saved answers,
+// This file plans the update of a service. What must be copied is derived from the CIB and never from the saved answers,
 // so a repeated update cannot put old files over a directory that is in use.
 
 // UpdatedAnswers implements [template.Updater].
@@ -24,6 +24,20 @@ func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, change
 	}
 	_, err := t.Choose(answers, c, nil)
 	return answers, err
+}
+
+// Follow implements [template.Follower].
+func (v *Values) Follow(changes form.Answers, rename func(string) string) {
+	changes.Add(fromVariable, rename(v.From))
+}
+
+// HasWorkLeft implements [template.LocalWorker]. An update that was killed may have left the service stopped.
+func (v *Values) HasWorkLeft(c template.Cluster, m inspect.Machine) bool {
+	return v.IsActive(m) && v.isPaused(c) || v.hasOldCopies(c, m)
+}
+
+func (v *Values) isPaused(c template.Cluster) bool {
+	return slices.ContainsFunc(c.Groups[v.Names().Group()], func(id string) bool { return slices.Contains(c.Paused, id) })
 }
 
 // PlanUpdate implements [template.Updater].
@@ -39,16 +53,16 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	if len(v.dirsToSetAside()) > 0 || len(from.dirsToSetAside()) > 0 {
 		plan.After = append(plan.After, p.setAsideStep(p.Side(p.Cluster.Here)))
 	}
-	if u.PeerUpdated { // the other machine has already changed the storage and the CIB
+	if mustResume := u.Active && v.isPaused(p.Cluster); u.PeerUpdated && !mustResume { // the other machine changes the storage and the CIB
 		return
 	}
 
 	here, mounted, units := p.Side(p.Cluster.Here), p.mountedNow(), p.newUnits()
 	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
-	p.checkUpdate(from, units)
+	p.checkUpdate(units)
 	plan.Warnings = append(plan.Warnings, p.checkClients(u)...)
 	p.checkMovable(added, dropped)
-	p.checkAddedDirs(added, mounted, u.Once[fromVariable])
+	p.checkAddedDirs(added, mounted, u.Given[fromVariable])
 	if mounted == nil {
 		p.Refuse("the group %s has none of the template's directories left; use crm configure edit", v.Names().Group())
 		return
@@ -87,7 +101,7 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	here := p.Cluster.Machine(p.Cluster.Here)
 	peer := p.Cluster.Machine(p.PeerOf(here.Node))
 	advice := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
-		"and repeat this command there", peer.Node, p.Names().Group())
+		"and repeat this command", peer.Node, p.Names().Group())
 	switch chosen {
 	case here.Node: // the owner has confirmed this machine's files
 	case peer.Node:
@@ -103,8 +117,10 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, advice)
 			}
 		}
-	default:
-		p.Refuse("from: %s is not one of the machines %s", chosen, p.NodeList())
+	default: // a script may still name a machine that has been replaced since
+		if len(added) > 0 {
+			p.Refuse("from: %s is not one of the machines %s", chosen, p.NodeList())
+		}
 	}
 }
 
@@ -119,16 +135,11 @@ func (p planner) newUnits() []string {
 	return units
 }
 
-func (p planner) checkUpdate(from *Values, newUnits []string) {
+func (p planner) checkUpdate(newUnits []string) {
 	p.checkAccounts()
 	p.CheckUnits(newUnits)
 	p.checkNFSServer()
-	addressChanges := p.Address != from.Address && p.Cluster.VirtualIPs[p.Names().ID(catalog.VIP)] != p.Address
 	for _, node := range p.Nodes.List() {
-		m := p.Cluster.Machine(node)
-		p.CheckSoftware(m, p.Needs)
-		if addressChanges {
-			p.CheckAddresses(m)
-		}
+		p.CheckSoftware(p.Cluster.Machine(node), p.Needs)
 	}
 }

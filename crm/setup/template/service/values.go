@@ -41,7 +41,7 @@ const (
 
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	f := finder{v, c}
-	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.Changeable), v.serverVariables(f),
+	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.ForNewMachine), v.serverVariables(f),
 		v.storageVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload))
 }
 
@@ -87,11 +87,11 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 			"you must choose if the other machine has more than this one",
 		Default: "{nodes.1}", Derive: func() string { return v.Nodes.First }, Asked: form.Required,
 		Find: f.source, FoundBy: "detected: the other machine has no more data",
-		AllowedWith: []string{dirsVariable, exportsVariable},
+		Update: form.ForOneRun, DescribesMachines: true,
 	}, {
 		Name: membersVariable, Value: form.Bind(&v.Members, members),
 		Default: "{units}", Derive: v.unitList, Asked: form.Never, Internal: true,
-		Find: f.members, DependsOn: unitsVariable,
+		Find: f.members, DependsOn: unitsVariable, DescribesMachines: true,
 	}, {
 		Name: clientsVariable, Value: form.Bind(&v.Clients, form.List("networks or hosts", client)),
 		Meaning: "who may mount the exports",
@@ -124,7 +124,7 @@ func (v *Values) storageVariables(c template.Cluster) []form.Variable {
 			Default: "noatime", Asked: form.Never, Update: form.Changeable,
 			When: form.Condition{Text: "storage on disks", Holds: func() bool { return v.Storage.OnDisks() }},
 		},
-	}, v.MirrorVariables(c), []form.Variable{v.MinorVariable(c), v.NFSVariable()})
+	}, v.MirrorVariables(c), []form.Variable{v.MinorVariable(c), v.NFSVariable(), v.UUIDVariable()})
 }
 
 func (v *Values) unitList() string {

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -45,6 +46,17 @@ func (c Claim) check(p *template.Planner) {
 	if err := verify.Command(string(c)); err != nil {
 		p.Refuse("%s: %v", agent.ClaimParam, err)
 	}
+}
+
+var credentialWords = regexp.MustCompile(`(?i)token|secret|passw|key|bearer|auth`)
+
+// warnings points out a token among the command's arguments. The resource has them in clear text.
+func (c Claim) warnings(resource string) []string {
+	if _, arguments, _ := strings.Cut(string(c), " "); !credentialWords.MatchString(arguments) {
+		return nil
+	}
+	return []string{"the arguments of claim are not secret: they are in the configuration, in every backup, and in the list " +
+		"of processes; store a token with crm resource secret set " + resource + " claim_secret -C"}
 }
 
 // programs returns the command's program as a list, which is empty without a command.

@@ -62,8 +62,6 @@ const (
 	followVariable = "follow"
 )
 
-var cloneKind = form.ZeroAs("new", form.Matching[string]("a resource", `^[A-Za-z_][\w.-]*$`, "web"))
-
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	name := []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
@@ -72,7 +70,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}}
 	f := finder{v, c}
 	withUnit := form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }}
-	return slices.Concat(name, v.AddressVariables(c, form.Fixed), []form.Variable{{
+	return slices.Concat(name, v.AddressVariables(c, form.Changeable), []form.Variable{{
 		Name: unitVariable, Value: form.Bind(&v.Unit, form.Or("none", form.Unit)),
 		Meaning: `the systemd unit that serves clients on the virtual IP; with "none", the cluster starts and stops ` +
 			`no server, and the check decides where the virtual IP may be`,
@@ -84,7 +82,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 			`"once" runs it only on the machine that has the virtual IP`,
 		Default: string(OnBoth), Asked: form.Never, When: withUnit,
 	}, {
-		Name: "clone", Value: form.Bind(&v.Clone, cloneKind),
+		Name: template.CloneVariable, Value: form.Bind(&v.Clone, template.CloneKind),
 		Default: "new", Asked: form.Never, Internal: true, Find: f.clone, DependsOn: unitVariable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
@@ -105,7 +103,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		{
 			Name: risk.AcceptSeparate, Value: form.Bind(&v.AcceptsSeparateData, form.YesOrNo),
 			Meaning: `"yes" if the unit is a database that replicates its data by itself, or whose copies may differ`,
-			Default: "no", Asked: form.Never, When: withUnit,
+			Default: "no", Asked: form.Never, When: withUnit, Update: form.Changeable,
 		},
 	}, v.FencingVariables(c, v.Workload))
 }
@@ -179,16 +177,15 @@ func (v *Values) Design() (template.Design, error) {
 
 // requireAcceptance makes a design depend on the owner's word that each machine may have its own database.
 func (v *Values) requireAcceptance(d *template.Design) {
-	accepted := v.configuration(" " + risk.AcceptSeparate + "=true")
 	if v.AcceptsSeparateData {
-		d.Configuration = accepted
+		d.Configuration = v.configuration(" " + risk.AcceptSeparate + "=true")
 		return
 	}
 	d.Acceptance = template.Acceptance{
 		Question: fmt.Sprintf("Each machine has its own database, so %s.\n"+
 			"Does %s replicate its data by itself, or may the databases differ", consequence, v.Unit),
-		Refusal:       separateDataRefusal(v.Unit),
-		Configuration: accepted,
+		Refusal:  separateDataRefusal(v.Unit),
+		Variable: risk.AcceptSeparate,
 	}
 }
 
@@ -230,9 +227,10 @@ func (v *Values) Plan(p *template.Planner) {
 }
 
 func (v *Values) Warnings(template.Cluster) []string {
+	warnings := v.Claim.warnings(v.Names().ID(catalog.VIP))
 	if v.FollowsPrimary() && v.Port == patroniPort {
-		return []string{fmt.Sprintf(`port=%d is Patroni's API, so nothing tests whether clients reach the database; `+
-			`specify port=5432 check="%s port=%[1]d"`, v.Port, v.Check)}
+		warnings = append(warnings, fmt.Sprintf(`port=%d is Patroni's API, so nothing tests whether clients reach the database; `+
+			`specify port=5432 check="%s port=%[1]d"`, v.Port, v.Check))
 	}
-	return nil
+	return warnings
 }

@@ -15,6 +15,7 @@ import (
 	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/readiness"
@@ -104,7 +105,14 @@ func (c cluster) RequestStart(ctx context.Context, resources []string) error {
 }
 
 func (c cluster) StopFrom(ctx context.Context, member string) error {
-	return c.Stop(ctx, []string{member})
+	pause := func(root *cib.Element) (*cib.Element, error) {
+		marked, err := change.WithMeta(root, member, catalog.PausedMeta, "true", nil, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		return withTargetRole("Stopped", member)(marked)
+	}
+	return c.commitAndAwait(ctx, pause, goal.AllOf(&[]string{member}, goal.Stopped))
 }
 
 func (c cluster) Move(ctx context.Context, resource, node string) error {
@@ -186,10 +194,11 @@ func (c cluster) ClearTargetRole(ctx context.Context, members []string) error {
 	})
 }
 
-// withoutTargetRole removes the meta attribute target-role. It also removes a meta_attributes set that is left empty, which a
-// later --update would mistake for a manual edit.
+// withoutTargetRole removes the meta attribute target-role, and the mark of a pause. It also removes a meta_attributes set that
+// is left empty, which a later --update would mistake for a manual edit.
 func withoutTargetRole(resource *cib.Element) *cib.Element {
 	cleared := change.DeleteAll(resource, change.Attr{Tag: "meta_attributes", Name: "target-role"})
+	cleared = change.DeleteAll(cleared, change.Attr{Tag: "meta_attributes", Name: catalog.PausedMeta})
 	if cleared == resource {
 		return resource
 	}

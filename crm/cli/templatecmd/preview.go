@@ -1,0 +1,327 @@
+package templatecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"text/tabwriter"
+
+	"github.com/aymanbagabas/go-udiff"
+
+	"systole/crm/cib"
+	"systole/crm/cli/shell"
+	"systole/crm/exit"
+	"systole/crm/redact"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/form"
+	"systole/resources/plaintext"
+)
+
+// This file shows the plan for all machines, as text for a person or as JSON for a script.
+
+// preview is everything that the owner is asked to confirm.
+type preview struct {
+	template.Rollout
+	key     string
+	choices []form.Choice
+	// updates has what a machine's update does before its other steps, and files the diffs of its files.
+	updates map[string][]string
+	files   map[string]string
+	// configuration has a line for each change of the cluster's configuration, and effect says what follows from them.
+	configuration []string
+	effect        string
+	fencingSetup  []string
+	forgets       bool // the site is removed
+}
+
+// previewRollout completes a plan with what only the machines' files and the CIB can tell.
+func (s *session) previewRollout(ctx context.Context, goal template.Goal, r template.Rollout) (preview, error) {
+	p := preview{
+		Rollout: r, key: r.Site.Names().Key(), choices: s.choices, fencingSetup: r.Site.FencingSetup(s.Cluster),
+		updates: map[string][]string{}, files: map[string]string{},
+	}
+	if r.Rebuilds {
+		edit, err := r.Site.Rebuilding(s.Cluster)
+		if err == nil {
+			err = s.previewEdit(ctx, &p, edit)
+		}
+		return p, err
+	}
+	for _, job := range r.Jobs {
+		if job.Update == nil {
+			continue
+		}
+		u, err := s.readUpdate(ctx, job.Node, *job.Update)
+		if err != nil {
+			return p, fmt.Errorf("on %s: %w", job.Node, err)
+		}
+		p.addUpdate(job.Node, u)
+		if u.Active {
+			p.effect = cmp.Or(u.Effect, "Resources with new parameters restart, which interrupts the "+
+				goal.Template.Noun+" for a few seconds.")
+			if err := s.previewEdit(ctx, &p, u.Edit); err != nil {
+				return p, err
+			}
+		}
+	}
+	return p, nil
+}
+
+// mirrorSecret is DRBD's secret, which may stand beside a line that changes.
+var mirrorSecret = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`shared-secret\s.*`) })
+
+func (p *preview) addUpdate(node string, u localUpdate) {
+	first, last := u.app.describe()
+	for _, r := range u.revisions {
+		if r.Before != r.After {
+			diff := udiff.Unified(r.Path, r.Path, r.Before, r.After)
+			p.files[node] += mirrorSecret().ReplaceAllString(diff, "shared-secret ******;")
+			first = append(first, "update "+r.Path)
+		}
+		p.warnOfCollisions(r.Path+" on "+node, r.Skipped)
+	}
+	p.updates[node] = slices.Concat(first, descriptions(u.Before), descriptions(u.After), last, []string{u.Finish().What})
+	p.Warnings = append(p.Warnings, template.Without(u.Warnings, p.Warnings)...)
+}
+
+func (p *preview) warnOfCollisions(where string, skipped []string) {
+	if skipped != nil {
+		lines := redact.Text(strings.Join(skipped, "\n    "))
+		p.Warnings = append(p.Warnings, "your edits in "+where+" are kept in place of:\n    "+lines)
+	}
+}
+
+func (s *session) previewEdit(ctx context.Context, p *preview, edit template.Edit) error {
+	own, collecting := s.IO, *s.IO // a draft prints the warnings of its verification, which belong to the plan
+	collecting.Err = &lineWriter{each: func(line []byte) { p.Warnings = append(p.Warnings, warningIn(line)) }}
+	s.IO = &collecting
+	defer func() { s.IO = own }()
+	d, err := s.NewDraft(ctx)
+	if err != nil {
+		return err
+	}
+	skipped, err := edit.Apply(d.Objects, s.parser(ctx, p.Site))
+	if err != nil {
+		return err
+	}
+	p.warnOfCollisions("the cluster configuration", skipped)
+	changes, err := d.Changes(ctx)
+	p.configuration = withoutArguments(changes, s.template.LatestAnswers(s.Cluster), form.Read(p.Site.Answers.Text))
+	if err != nil || changes == nil || p.fencingSetup != nil {
+		return err // without the fence devices that are yet to come, the configuration would not verify
+	}
+	return d.Verify(ctx)
+}
+
+// withoutArguments masks the words of the values that are stored as secrets, except for the first of each.
+func withoutArguments(lines []string, values ...form.Answers) []string {
+	const quotes = `"'\`
+	var arguments []string
+	for _, answers := range values {
+		for name, value := range answers {
+			if template.MayHavePassword(name, value) {
+				for _, word := range strings.Fields(value)[1:] {
+					arguments = append(arguments, strings.Trim(word, quotes))
+				}
+			}
+		}
+	}
+	for i, line := range lines {
+		words := strings.Fields(line)
+		for k, word := range words {
+			if bare := strings.Trim(word, quotes); bare != "" && slices.Contains(arguments, bare) {
+				words[k] = strings.Replace(word, bare, redact.Masked, 1)
+			}
+		}
+		lines[i] = strings.Join(words, " ")
+	}
+	return lines
+}
+
+// parser returns the function that turns a rendered configuration of the site into XML.
+func (s *session) parser(ctx context.Context, site template.Site) func(string) (*cib.Element, error) {
+	return func(text string) (*cib.Element, error) {
+		doc, err := loadOffline(ctx, s.Call, site.OutputOf(text))
+		if err != nil {
+			return nil, err
+		}
+		return doc.Configuration(), nil
+	}
+}
+
+func descriptions(steps []template.Step) (all []string) {
+	for _, step := range steps {
+		all = append(all, step.What)
+	}
+	return all
+}
+
+// stepsOf describes a job.
+func (p preview) stepsOf(job template.Job) []string {
+	if job.Task == template.Load {
+		return append(descriptions(job.Steps), "load the configuration, which starts the "+p.Site.Noun())
+	}
+	return slices.Concat(p.updates[job.Node], descriptions(job.Steps))
+}
+
+func (p preview) question() string {
+	var nodes []string
+	for _, job := range p.Jobs {
+		nodes = template.Union(nodes, []string{job.Node})
+	}
+	return "Do this on " + cmp.Or(plaintext.And(nodes), "the cluster") + " now (y/n)? "
+}
+
+func (s *session) printPlan(p preview) {
+	if p.Jobs != nil || !p.Loaded && !p.forgets {
+		s.printValues()
+	}
+	out := s.IO.Err
+	if p.fencingSetup != nil {
+		fmt.Fprintf(out, "To do first: crm cluster fencing setup %s\n", strings.Join(p.fencingSetup, " "))
+	}
+	if p.configuration != nil {
+		fmt.Fprintln(out, "Changes of the cluster configuration:")
+		printList(out, p.configuration)
+	}
+	shownDiffs := ""
+	for i, job := range p.Jobs {
+		if i == 0 || p.Jobs[i-1].Node != job.Node {
+			fmt.Fprintf(out, "To do on %s:\n", job.Node)
+		}
+		printList(out, p.stepsOf(job))
+		if diffs := p.files[job.Node]; job.Update != nil && diffs != shownDiffs { // the machines' files are usually alike
+			fmt.Fprint(out, diffs)
+			shownDiffs = diffs
+		}
+	}
+	if p.configuration != nil && p.effect != "" {
+		fmt.Fprintln(out, p.effect)
+	}
+	if p.Handover != nil {
+		fmt.Fprintln(out, p.Handover.Data)
+	}
+	if !p.Loaded && !p.forgets {
+		fmt.Fprintln(out, p.Site.FailoverSummary(s.Cluster))
+	}
+	for _, warning := range p.Warnings {
+		s.Warn("%s", warning)
+	}
+}
+
+func printList(out io.Writer, items []string) {
+	for _, item := range items {
+		fmt.Fprintf(out, "  - %s\n", item)
+	}
+}
+
+// maxColumnWidth keeps one long list from pushing a whole column off the screen.
+const maxColumnWidth = 48
+
+// printValues prints the site's values, and where they came from.
+func (s *session) printValues() {
+	if s.choices == nil {
+		return
+	}
+	fmt.Fprintln(s.IO.Err, "Values (to change one, add NAME=VALUE to the command):")
+	table := tabwriter.NewWriter(s.IO.Err, 0, 0, 2, ' ', 0)
+	for _, c := range s.choices {
+		gap := "\t"
+		if len(c.Value) > maxColumnWidth {
+			gap = "  "
+		}
+		if slices.Contains(s.asked, c.Name) { // an early prompt, such as for name, would otherwise show as "command line"
+			c.Origin = form.FromUser
+		}
+		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, masked(c.Name, c.Value), gap, maskedOrigin(c))
+	}
+	table.Flush()
+}
+
+// masked hides the password in a value, or the whole value if its place is not known.
+func masked(name, value string) string {
+	if text := redact.Text(value); text != value || !template.MayHavePassword(name, value) {
+		return text
+	}
+	return redact.Masked
+}
+
+func maskedOrigin(c form.Choice) string {
+	if former, isChanged := strings.CutPrefix(c.Origin, "was "); isChanged {
+		return "was " + masked(c.Name, former)
+	}
+	return redact.Text(c.Origin)
+}
+
+// printAnswers prints the replies to prompts as arguments, so that the owner need not retype them after an error.
+func (s *session) printAnswers() {
+	var words []string
+	for _, c := range s.choices {
+		if slices.Contains(s.asked, c.Name) {
+			words = append(words, c.Name+"="+c.Value)
+		}
+	}
+	if words != nil {
+		fmt.Fprintf(s.IO.Err, "To keep your answers next time, add: %s\n", strings.Join(words, " "))
+	}
+}
+
+// result is what -o json prints. docs/reference/start-details.md describes it.
+type result struct {
+	Site string `json:"site"`
+	// Changed is true if the command has changed something, or would.
+	Changed       bool               `json:"changed"`
+	Values        map[string]string  `json:"values"`
+	Configuration []string           `json:"configuration"`
+	Steps         []machineSteps     `json:"steps"`
+	Skipped       []template.Skipped `json:"skipped"`
+	Warnings      []string           `json:"warnings"`
+}
+
+type machineSteps struct {
+	Node  string   `json:"node"`
+	Steps []string `json:"steps"`
+}
+
+func (p preview) result() result {
+	r := result{
+		Site: p.key, Changed: p.Jobs != nil || p.forgets, Values: map[string]string{},
+		Configuration: p.configuration, Skipped: p.Skipped, Warnings: p.Warnings,
+	}
+	for _, c := range p.choices {
+		r.Values[c.Name] = c.Value
+		if template.MayHavePassword(c.Name, c.Value) {
+			r.Values[c.Name] = redact.Masked
+		}
+	}
+	for _, job := range p.Jobs {
+		r.Steps = append(r.Steps, machineSteps{job.Node, p.stepsOf(job)})
+	}
+	return r
+}
+
+// onlyShows reports whether the command must change nothing.
+func (s *session) onlyShows() bool { return s.DryRun() || s.checks }
+
+// endPreview says whether anything would change. With --check, the exit status says so too.
+func (s *session) endPreview() error {
+	s.printSkipped(s.result.Skipped)
+	switch {
+	case s.result.Changed:
+		s.IO.Printf("The %s would change; nothing was done.\n", s.template.Noun)
+	case s.result.Skipped != nil:
+		s.IO.Printf("Nothing would change on the other machines.\n")
+	default:
+		s.IO.Printf("The %s is up to date; nothing would change.\n", s.template.Noun)
+		return nil
+	}
+	if !s.checks {
+		return nil
+	}
+	return exit.With(exit.NotYetInEffect, shell.ErrStatusOnly)
+}

@@ -1,0 +1,68 @@
+package templatecmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"systole/crm/admin/source"
+	"systole/crm/api"
+	"systole/crm/cli"
+	"systole/crm/cli/clustercmd"
+	"systole/crm/exit"
+	"systole/crm/service/cluster"
+	"systole/crm/service/secret"
+	"systole/crm/setup/template"
+)
+
+// This file sets the passwords that a site's resources refer to.
+
+// secretKey parses "RESOURCE PARAMETER".
+func secretKey(name string) secret.Key {
+	resource, parameter, _ := strings.Cut(name, " ")
+	return secret.Key{Resource: resource, Parameter: parameter}
+}
+
+// setSecrets stores the missing secrets. It prompts for BMC passwords, and creates the others.
+func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []string) error {
+	vault := secret.Admin{API: s.client}
+	fromFile := sync.OnceValues(func() (cluster.Secret, error) { // standard input can be read only once
+		return clustercmd.PasswordFromFile(s.Call)
+	})
+	for _, name := range secrets {
+		change := secret.Change{Key: secretKey(name)}
+		generated := slices.Contains(site.Secrets, name)
+		_, err := vault.Get(ctx, change.Key)
+		switch {
+		case api.ExitCode(err) != api.CodeNoSuch: // the secret exists, or the query has failed
+		case !generated && s.Flags.Changed("password-file"):
+			change.Value, err = fromFile()
+		case !generated:
+			change.Value, err = s.askPassword(ctx, change.Resource)
+		default:
+			change.Value, err = cluster.Secret(secret.NewPassword()), nil
+		}
+		if err == nil && change.Value != nil {
+			_, err = vault.Set(ctx, change)
+		}
+		if err != nil {
+			return source.WithExitCode(err)
+		}
+	}
+	return nil
+}
+
+func (s *session) askPassword(ctx context.Context, device string) (typed []byte, err error) {
+	if !s.OnTerminal() {
+		return nil, exit.Errorf(exit.NoInput, "cannot prompt for a password without a terminal; set the password first: crm resource secret set %s password -C", device)
+	}
+	for len(typed) == 0 && err == nil {
+		fmt.Fprintf(s.IO.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
+		typed, err = cli.ReadPassword(ctx, s.IO.In.(*os.File))
+		fmt.Fprintln(s.IO.Err)
+	}
+	return typed, err
+}

@@ -1,0 +1,164 @@
+package templatecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"strings"
+
+	"systole/crm/admin/source"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/clitext"
+	"systole/crm/control/catalog"
+	"systole/crm/redact"
+	"systole/crm/service/cluster"
+	"systole/crm/service/inspect"
+	"systole/crm/service/secret"
+	"systole/crm/setup/template"
+	"systole/crm/setup/template/builtin"
+	"systole/crm/setup/template/form"
+)
+
+// This file reads and writes the values of a site in the CIB. One that may contain a password is kept as a secret, and
+// the CIB has "lrm://NAME". Each such value gets a new name, so an earlier version of the CIB still finds its own.
+
+func secretOf(site catalog.Site, reference string) secret.Key {
+	return secret.Key{Resource: site.ValuesID(), Parameter: strings.TrimPrefix(reference, redact.Reference)}
+}
+
+// resolveSecrets replaces the references in s.Stored by their values. One that the cluster lacks stays a reference.
+func (s *session) resolveSecrets(ctx context.Context) error {
+	for site, stored := range s.Stored {
+		for name, value := range stored.Values {
+			if !strings.HasPrefix(value, redact.Reference) {
+				continue
+			}
+			switch kept, err := (secret.Admin{API: s.client}).Get(ctx, secretOf(site, value)); {
+			case err == nil:
+				stored.Values[name] = string(kept.Value)
+			case api.ExitCode(err) != api.CodeNoSuch:
+				return source.WithExitCode(err)
+			}
+		}
+	}
+	return nil
+}
+
+// withValues returns a configuration that has the site's values, and stores their secrets.
+func (s *session) withValues(
+	ctx context.Context, configuration *cib.Element, site template.Site, isRebuilding bool,
+) (*cib.Element, error) {
+	if !site.MayStore(s.Cluster) {
+		return configuration, nil
+	}
+	names := site.Names()
+	values, current := form.Read(site.Answers.Text), catalog.StoredSites(configuration)[names].Values
+	for name, value := range maps.Clone(values) {
+		switch {
+		case !template.MayHavePassword(name, value):
+		case value == s.Stored[names].Values[name] && strings.HasPrefix(current[name], redact.Reference):
+			values[name] = current[name]
+		default:
+			values[name] = redact.Reference + name + "-" + strings.ToLower(rand.Text()[:8])
+			change := secret.Change{Key: secretOf(names, values[name]), Value: cluster.Secret(value)}
+			if _, err := (secret.Admin{API: s.client}).Set(ctx, change); err != nil {
+				return nil, source.WithExitCode(err)
+			}
+		}
+	}
+	return names.Store(configuration, catalog.Stored{Values: values, IsRebuilding: isRebuilding}), nil
+}
+
+// commit makes an edit of the configuration, together with the site's values.
+func (s *session) commit(ctx context.Context, site template.Site, isRebuilding bool, edit func(*clitext.Draft) error) error {
+	d, err := s.NewDraft(ctx)
+	if err == nil {
+		err = edit(d.Objects)
+	}
+	if err != nil {
+		return err
+	}
+	configuration, err := s.withValues(ctx, d.Objects.Configuration(), site, isRebuilding)
+	if err != nil {
+		return err
+	}
+	d.Objects.Replace(configuration)
+	d.SetCommand("crm template " + string(site.Template.Name))
+	return d.Commit(ctx)
+}
+
+func (s *session) storeValues(ctx context.Context, site template.Site, isRebuilding bool) error {
+	if site.IsStored(s.Cluster) || !site.MayStore(s.Cluster) {
+		return nil
+	}
+	if isRebuilding { // the resources must get the changed values too
+		return s.beginRebuild(ctx, site)
+	}
+	return s.commit(ctx, site, false, func(*clitext.Draft) error { return nil })
+}
+
+// beginRebuild gives a lost site the values of its new machines. One with storage cannot start before [session.commitSite].
+func (s *session) beginRebuild(ctx context.Context, site template.Site) error {
+	edit, err := site.Rebuilding(s.Cluster)
+	if err != nil {
+		return err
+	}
+	return s.commit(ctx, site, site.Values.Workload().Stores(), func(d *clitext.Draft) error {
+		_, err := edit.Apply(d, s.parser(ctx, site))
+		return err
+	})
+}
+
+// commitSite loads a new site's configuration. A lost one has that already, and only gets its machines' attributes.
+func (s *session) commitSite(ctx context.Context, site template.Site, wasLost bool) error {
+	return s.commit(ctx, site, false, func(d *clitext.Draft) error {
+		if wasLost {
+			_, err := template.Edit{Nodes: site.Statements("node")}.Apply(d, nil)
+			return err
+		}
+		return define(d, site.Script())
+	})
+}
+
+// takeIn stores the values of a loaded site that only its machines have, as releases up to 1.4.0 left them.
+func (s *session) takeIn(ctx context.Context, t *template.Template) error {
+	latest, err := t.Latest(s.Cluster)
+	hasValues := len(s.Stored[t.Names()].Values) > 0
+	if err != nil || hasValues || s.Unchecked() != "" { // an absent machine may have the newest record
+		return err
+	}
+	return s.storeValues(ctx, latest, false)
+}
+
+// takeInAll does that for all sites for which this machine was prepared.
+func (s *session) takeInAll(ctx context.Context) (err error) {
+	for _, key := range inspect.LocalSites() {
+		site, _ := catalog.SiteOf(key)
+		t, known := builtin.Find(site.Template)
+		if !known {
+			continue
+		}
+		t = t.Named(form.Answers{template.NameVariable: site.Name}, template.Cluster{})
+		turn, waitErr := s.awaitTurn(ctx, inspect.Questions{Template: key})
+		if waitErr != nil {
+			return waitErr
+		}
+		if t.Loaded(s.Cluster) {
+			err = errors.Join(err, s.takeIn(ctx, t))
+		}
+		turn.Close()
+	}
+	return err
+}
+
+func (s *session) forgetValues(ctx context.Context) error {
+	d, err := s.NewDraft(ctx)
+	if err != nil {
+		return err
+	}
+	d.Objects.Replace(s.template.Names().Forget(d.Objects.Configuration()))
+	d.SetCommand("crm template " + string(s.template.Name))
+	return d.Commit(ctx)
+}

@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"systole/crm/cib"
+	"systole/crm/clitext"
+	"systole/crm/control/catalog"
+)
+
+func TestRestoreSites(t *testing.T) {
+	const (
+		site = "node 1: a attributes service-pg=origin rack=7\nnode 2: b attributes service-pg=prepared\n" +
+			"primitive pg-data ocf:systole:Filesystem\n"
+		values = "property systole-template-service-pg: service-pg.address=192.0.2.10\n"
+	)
+	pg := catalog.Site{Template: catalog.ServiceTemplate, Name: "pg"}
+	for name, c := range map[string]struct {
+		text        string
+		preparedFor []string
+		admits      bool
+		stored      int // how many values the cluster then has, or -1 if it does not know the site
+	}{
+		"a new machine":                  {site + values, []string{"vip"}, false, 1},
+		"a survivor":                     {site + values, []string{"service-pg"}, true, 1},
+		"a new machine, without values":  {site, nil, true, 0},
+		"a survivor, without any values": {site, []string{"service-pg"}, true, -1},
+	} {
+		draft := clitext.NewDraft(cib.Empty().Configuration())
+		if err := draft.Load(c.text, clitext.LoadUpdate); err != nil {
+			t.Fatal(err)
+		}
+		backup := cib.New("cib").Append(draft.Configuration())
+		root, commands := restoreSites(backup, RestoreOptions{PreparedFor: c.preparedFor})
+		if !slices.Equal(commands, []string{"crm template service --apply name=pg"}) {
+			t.Errorf("%s: the commands are %q", name, commands)
+		}
+		text := root.String()
+		admits := strings.Contains(text, `"origin"`) || strings.Contains(text, `"prepared"`)
+		stored, isKnown := catalog.StoredSites(root.Child("configuration"))[pg]
+		hasValues := isKnown == (c.stored >= 0) && len(stored.Values) == max(c.stored, 0)
+		if admits != c.admits || !hasValues || !strings.Contains(text, "pg-data") || !strings.Contains(text, "rack") {
+			t.Errorf("%s:\n%s", name, text)
+		}
+	}
+}

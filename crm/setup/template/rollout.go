@@ -1,0 +1,208 @@
+package template
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"systole/crm/control/catalog"
+	"systole/crm/exit"
+)
+
+// This file plans one command for all machines of a site: which of them get a job, and in which order.
+
+// Rollout is all that makes a site match a [Goal].
+type Rollout struct {
+	Site Site
+	Plan
+	Jobs []Job
+	// Skipped are the machines that may need a job, and cannot get one now.
+	Skipped  []Skipped
+	Warnings []string
+	// Rebuilds is true if the site is lost, and the CIB must first get the values of the new machines.
+	Rebuilds bool
+}
+
+// Task is what a job does on its machine.
+type Task string
+
+const (
+	Match  Task = "match"  // update the machine, and then prepare it, as far as it needs that
+	Load   Task = "load"   // load the configuration, with the handover of a service
+	Remove Task = "remove" // take the machine out of the site
+)
+
+// Job is the work of one machine.
+type Job struct {
+	Node string
+	Task Task
+	// Update is nil unless the machine's record differs from the goal. Steps follow it.
+	Update *PlannedUpdate
+	Steps  []Step
+	// OnlyUpdates is true if the machine lacks nothing else, so that it need not be inspected again after its update.
+	OnlyUpdates bool
+}
+
+// Skipped is a machine that a command leaves for the next one.
+type Skipped struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// Rollout plans for all machines. c must have been inspected with the [Site.Questions] of [Goal.Site].
+func (g Goal) Rollout(c Cluster) (r Rollout, err error) {
+	if r.Site, err = g.Site(c); err != nil {
+		return Rollout{}, err
+	}
+	updates := map[string]*PlannedUpdate{}
+	if g.Template.Loaded(c) {
+		if err := r.planUpdates(g, c, updates); err != nil {
+			return Rollout{}, err
+		}
+	}
+	if r.Plan, err = r.Site.Plan(c); err != nil {
+		return Rollout{}, err
+	}
+	r.Rebuilds = g.Template.Lost(c) && !c.Stored[r.Site.Names()].IsRebuilding
+	r.Warnings = r.Site.rolloutWarnings(c, r.Rebuilds)
+
+	// The leader or the creator comes first, because the others copy from it, and then the rest of the pair.
+	nodes := distinct([]string{g.Leader, r.Creator}, r.Site.Members(), slices.Sorted(maps.Keys(r.Steps)))
+	var early, late []Job // before and after the configuration is loaded
+	for _, node := range Without(nodes, []string{""}) {
+		job := Job{Node: node, Task: Match, Update: updates[node], Steps: r.Steps[node]}
+		if job.Update != nil {
+			job.OnlyUpdates = job.Steps == nil
+			job.Steps = slices.DeleteFunc(slices.Clone(job.Steps), job.Update.takes)
+		}
+		isNeeded := job.Update != nil || job.Steps != nil
+		switch {
+		case c.Blocker(node) != "" && (isNeeded || c.Machine(node).Error != ""):
+			r.skip(node, c.Blocker(node))
+		case !isNeeded:
+		case r.Handover != nil && node != r.Creator && !slices.Contains(r.Handover.Awaits, node):
+			late = append(late, job)
+		default:
+			early = append(early, job)
+		}
+	}
+	r.Jobs = slices.Concat(early, r.loading(c), late)
+	if !r.Loaded && r.isSkipped(r.Creator) && len(r.Jobs) == 0 {
+		return Rollout{}, exit.Errorf(exit.Unsatisfied, "%s must begin, but %s", r.Creator, c.Blocker(r.Creator))
+	}
+	return r, nil
+}
+
+// planUpdates fills in the update of each prepared machine that needs one.
+func (r *Rollout) planUpdates(g Goal, c Cluster, updates map[string]*PlannedUpdate) error {
+	latest, err := g.Template.Latest(c)
+	if err != nil {
+		return err
+	}
+	blocker := fmt.Sprintf("the %s runs on no machine; start it, or see crm explain %s", r.Site.Noun(), r.Site.Names().Group())
+	if g.Leader != "" {
+		blocker = c.Blocker(g.Leader)
+	}
+	if blocker != "" && latest.Answers != r.Site.Answers {
+		return exit.Errorf(exit.Unsatisfied, "the values can change only on the active machine, but %s", blocker)
+	}
+	for _, node := range distinct([]string{g.Leader}, r.Site.Nodes.List()) {
+		if c.Machine(node).Answers == "" {
+			continue
+		}
+		u, err := g.Update(c.On(node))
+		switch {
+		case err != nil:
+			return err
+		case u.Done():
+		case c.Blocker(node) != "":
+			r.skip(node, c.Blocker(node))
+		case u.AwaitsLeader && blocker != "":
+			r.skip(node, "it is updated after the active machine, but "+blocker)
+		default:
+			plan, err := u.Plan(c.On(node))
+			if err != nil {
+				return err
+			}
+			updates[node] = &PlannedUpdate{u, plan}
+		}
+	}
+	return nil
+}
+
+// loading returns the job that loads the configuration, unless the site is loaded or waits for a skipped machine.
+func (r Rollout) loading(c Cluster) []Job {
+	job := Job{Node: r.Creator, Task: Load, Steps: r.Properties}
+	awaited := slices.Collect(maps.Keys(r.Steps))
+	switch {
+	case r.Handover != nil:
+		job.Steps = slices.Concat(job.Steps, r.Handover.Before)
+		awaited = append([]string{r.Creator}, r.Handover.Awaits...)
+	case slices.Contains(r.Site.Nodes.List(), c.Here):
+		job.Node = c.Here
+	}
+	if r.Loaded || c.Blocker(job.Node) != "" || slices.ContainsFunc(awaited, r.isSkipped) {
+		return nil
+	}
+	return []Job{job}
+}
+
+func (r *Rollout) skip(node, reason string) {
+	if !r.isSkipped(node) {
+		r.Skipped = append(r.Skipped, Skipped{node, reason})
+	}
+}
+
+func (r Rollout) isSkipped(node string) bool {
+	return slices.ContainsFunc(r.Skipped, func(s Skipped) bool { return s.Node == node })
+}
+
+func (s Site) rolloutWarnings(c Cluster, rebuilds bool) []string {
+	if !s.Template.Loaded(c) {
+		warnings := s.Warnings(c)
+		if rebuilds && c.HasFenceDevices && s.Fencing.Way != ByIPMI {
+			warnings = append(warnings, "the fence devices are those of the lost machines; run crm cluster fencing setup")
+		}
+		return warnings
+	}
+	warnings := s.VoteWarnings(c)
+	latest, _ := s.Template.Latest(c) // the caller has rendered it
+	id := s.Names().ID(catalog.VIP)
+	if actual := c.VirtualIPs[id]; actual.IsValid() && actual != latest.Address && actual != s.Address {
+		const edited = "your edit is kept: the resource %s has the address %s, and not %s; specify address=%[2]s"
+		warnings = append(warnings, fmt.Sprintf(edited, id, actual, s.Address))
+	}
+	return warnings
+}
+
+// Equal reports whether two jobs would do the same.
+func (j Job) Equal(other Job) bool {
+	return j.Node == other.Node && j.Task == other.Task && slices.EqualFunc(j.allSteps(), other.allSteps(), Step.Equal)
+}
+
+func (j Job) allSteps() []Step {
+	if j.Update == nil {
+		return j.Steps
+	}
+	return slices.Concat(j.Update.Before, j.Update.After, []Step{j.Update.Finish()}, j.Steps)
+}
+
+// Consents returns the descriptions of the job's steps that no machine may take unless the owner has seen them.
+func (j Job) Consents() (named []string) {
+	for _, s := range j.allSteps() {
+		if s.NeedsConsent() {
+			named = append(named, s.What)
+		}
+	}
+	return named
+}
+
+// distinct returns the names in some lists, in their order, and each once.
+func distinct(lists ...[]string) (all []string) {
+	for _, name := range slices.Concat(lists...) {
+		if !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	return all
+}
