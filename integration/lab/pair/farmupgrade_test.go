@@ -3,16 +3,12 @@ package pair
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"testing"
 
 	"systole/integration/lab"
 	releases "systole/integration/namespaces/nscluster"
 )
-
-// nextCommand finds the machine and the command with which a template goes on.
-var nextCommand = regexp.MustCompile(`Next, on (\w+): (crm template .*)`)
 
 // TestFarmIsUpgraded takes a farm of 1.2.0, in which all three machines vote, to this release while visitors use it.
 func TestFarmIsUpgraded(t *testing.T) {
@@ -43,14 +39,7 @@ func TestFarmIsUpgraded(t *testing.T) {
 		}
 	}})
 	s.expect(active, "crm health | grep -F '"+update+"'")
-	updated := s.suffer(fault{harm: func() {
-		output := s.run(active, "crm health || true; "+update+" --yes")
-		for range s.Nodes {
-			if next := nextCommand.FindStringSubmatch(output); next != nil {
-				output = s.run(s.node(next[1]), next[2]+" --yes")
-			}
-		}
-	}})
+	updated := s.suffer(fault{harm: func() { s.run(c, "crm health || true; "+update+" --yes") }})
 	s.expect(active, "crm health")
 	s.wantVoters("a", "b")
 	s.must(c.ShareProcessor(active))

@@ -22,8 +22,7 @@ func TestDirectors(t *testing.T) {
 	m.protect(func(*lab.Node) string { return lines })
 	m.form()
 	template := fmt.Sprintf("crm template lvs-pair --apply --yes address=%s servers=%s,%s", address, servers[0].Addr, servers[1].Addr)
-	m.run(m.a, template)
-	advice, err := labcluster.Steps("## said\n"+m.run(m.b, "crm template lvs-pair --apply --yes"), "said")
+	advice, err := labcluster.Steps("## said\n"+m.run(m.a, template), "said")
 	m.must(err)
 	for _, n := range servers {
 		m.run(n, advice[0]+"hostname | tr -d '\\n' > /var/www/html/index.html; nginx")

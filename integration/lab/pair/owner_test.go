@@ -49,9 +49,9 @@ func TestOwnerOfAnImportedSite(t *testing.T) {
 	ca := m.startAuthority()
 	m.bringOldSite()
 	recipe := m.recipe("Bring an existing site", 0)
-	m.apply(recipe[:2], "address="+address.String())
+	m.apply(recipe[:1], "address="+address.String())
 	m.healthyOn(m.a)
-	m.follow(recipe[2:])
+	m.follow(recipe[1:])
 	m.follow(m.recipe("Turn on HTTPS", 0))
 	m.follow(m.recipe("Back up and restore", 0))
 	renewed := ca.renew(m.a)
@@ -95,9 +95,8 @@ func TestOwnerOfAnOldSite(t *testing.T) {
 		for _, n := range m.Nodes {
 			m.run(n, "sed -i s/64m/200m/ /etc/nginx/conf.d/systole-site.conf; dpkg -i systole_*.deb")
 		}
-		m.run(m.a, "crm template lamp-pair --apply | grep 'nothing left to do'")
+		m.refused(m.b, "crm template lamp-pair --check", "would change")
 	})
-	m.refused(m.b, "crm template lamp-pair --update --yes", "on the active machine first")
 	m.follow(m.recipe("Update a site from an earlier release", 0))
 	for _, n := range m.Nodes {
 		m.run(n, "drbdsetup show site | grep 'ping-timeout.*80;'")

@@ -124,9 +124,7 @@ func TestServices(t *testing.T) {
 	s.served("the upgrade")
 
 	s.run(s.b, "install -d /srv/archive; echo newer >/srv/archive/letter")
-	update := strings.Split(s.recipe("Change a service")[0], "\n")
-	s.run(s.b, update[0]+" --yes")
-	s.run(s.a, update[1]+" --yes")
+	s.run(s.a, s.recipe("Change a service")[0]+" --yes") // on the standby
 	s.served("the update")
 
 	narrow := "crm template service --update --yes name=files"

@@ -152,17 +152,15 @@ func (m *machines) node(name string) *lab.Node {
 	return m.Nodes[slices.IndexFunc(m.Nodes, func(n *lab.Node) bool { return n.Name == name })]
 }
 
-// apply types the commands of a template, with the answers on the first machine only. Typing them again must change nothing.
+// apply types a template's command with some answers, and then on the other machine, as the first releases need it. Typing
+// it again must change nothing.
 func (m *machines) apply(commands []labcluster.Typed, answers string) {
-	for _, c := range commands {
-		m.run(m.node(c.On), c.Command+" --yes "+answers)
-		answers = ""
-	}
+	m.run(m.node(commands[0].On), commands[0].Command+" --yes "+answers)
+	m.run(m.b, commands[0].Command+" --yes")
 	const state = "cibadmin --query --scope resources; find /etc -newer /etc/systole/systole.conf -type f -printf '%p %T@\n' | sort"
-	for _, c := range commands {
-		n := m.node(c.On)
+	for _, n := range []*lab.Node{m.a, m.b} {
 		before, _ := m.try(n, state)
-		output := m.run(n, c.Command)
+		output := m.run(n, commands[0].Command)
 		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(output, "nothing left to do") {
 			m.Fatalf("a second run on %s has changed something (%v):\n%s\nbecame\n%s", n.Name, err, before, after)
 		}

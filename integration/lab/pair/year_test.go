@@ -26,8 +26,8 @@ func TestYearOfDirectors(t *testing.T) {
 	servers := []*lab.Node{m.Lab.Node("web1"), m.Lab.Node("web2")}
 	m.boot("")
 	m.form()
-	m.run(m.a, fmt.Sprintf("crm template lvs-pair --apply --yes check=/ address=%s servers=%s,%s", address, servers[0].Addr, servers[1].Addr))
-	advice, err := labcluster.Steps("## said\n"+m.run(m.b, "crm template lvs-pair --apply --yes"), "said")
+	said := m.run(m.a, fmt.Sprintf("crm template lvs-pair --apply --yes check=/ address=%s servers=%s,%s", address, servers[0].Addr, servers[1].Addr))
+	advice, err := labcluster.Steps("## said\n"+said, "said")
 	m.must(err)
 	for _, n := range servers {
 		m.run(n, advice[0]+slowPage)

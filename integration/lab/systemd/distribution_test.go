@@ -102,9 +102,8 @@ func (s *site) installSharedSite(t *testing.T) {
 	run(t, b, "crm cluster join a --start <<< "+labcluster.Token(run(t, a, "crm cluster init --start")))
 	until(t, a, "sleep 1; crm status | grep -c 'Pair: together'")
 	run(t, a, `crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes app=wordpress web=apache storage=10.77.0.1:/site address=`+vip.String())
-	run(t, b, `crm template lamp-pair --apply --yes || crm configure show site
-		crm -F resource param data set fstype none; crm -F resource param data set options bind; crm -F resource param data set device /mnt
+		crm template lamp-pair --apply --yes app=wordpress web=apache storage=10.77.0.1:/site address=`+vip.String()+" || crm configure show site")
+	run(t, b, `crm -F resource param data set fstype none; crm -F resource param data set options bind; crm -F resource param data set device /mnt
 		crm node standby b; crm -w configure property stop-all-resources=false; crm -w node online b`)
 	healthSays(t, a, "OK: ")
 }

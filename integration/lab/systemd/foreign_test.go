@@ -294,15 +294,10 @@ func TestAddressWithOnlyIPv6(t *testing.T) {
 	a, b, c := s.machines[0], s.machines[1], s.machines[2]
 	s.form(t, own(a), func(m *machine) string { return "--bind " + own(m) })
 	const apply = "crm template vip --yes "
-	comesToSay(t, a, apply+"--apply address=2001:db8::10 nodes=a,b", "Next, on b")
-	comesToSay(t, b, apply+"--apply", "nginx answers at 2001:db8::10")
-	comesToSay(t, c, apply+"--update", "nodes=a,b,c")
-	comesToSay(t, b, apply+"--update nodes=a,b,c", "Next, on a")
-	comesToSay(t, a, apply+"--update", "Next, on c")
-	run(t, c, apply+"--apply; ! systemctl is-enabled nginx")
-	for _, m := range s.machines {
-		run(t, m, apply+"--apply name=loose address=2001:db8::20 service=none check=/")
-	}
+	comesToSay(t, c, apply+"--apply address=2001:db8::10 nodes=a,b", "nginx answers at 2001:db8::10")
+	comesToSay(t, b, apply+"--update nodes=a,b,c", "was changed on a, b and c")
+	run(t, c, "! systemctl is-enabled nginx")
+	run(t, a, apply+"--apply name=loose address=2001:db8::20 service=none check=/")
 	until(t, a, "crm health --check")
 
 	t.Log("a firewall keeps out the node that asks, while c is a client")

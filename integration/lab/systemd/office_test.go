@@ -109,7 +109,7 @@ func (p officePair) adopt(v officeService) {
 	p.say(p.b, apply, "crm cluster drill "+v.name)
 }
 
-var advisedUpdate = regexp.MustCompile(`(crm template service --update name=\w+) dirs=\S+`)
+var advisedUpdate = regexp.MustCompile(`crm template service --update name=\w+ dirs=\S+`)
 
 // followHealth answers each warning once.
 func (p officePair) followHealth() {
@@ -118,7 +118,6 @@ func (p officePair) followHealth() {
 	p.say(p.a, "! crm cluster drill --yes dns", "would not fail over")
 	for _, command := range advisedUpdate.FindAllStringSubmatch(output, -1) {
 		p.say(p.a, command[0]+" --yes")
-		p.say(p.b, command[1]+" --yes")
 	}
 	p.say(p.a, "crm cluster copy --yes; crm_resource --wait; crm health --check")
 }

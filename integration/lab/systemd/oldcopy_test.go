@@ -93,8 +93,8 @@ func TestOldCopyIsSetAside(t *testing.T) {
 		until(t, m, "cmp /proc/$(systemctl show -P MainPID systoled)/exe /usr/sbin/systoled; crm status | grep 'Pair: together'; crm_resource --wait")
 	}
 	for _, v := range earlier {
-		p.say(a, template+"--update name="+v.name, "Next, on b")
-		p.say(b, template+"--update name="+v.name, "up to date")
+		p.say(a, template+"--update name="+v.name, "was changed on a and b")
+		p.say(b, template+"--update name="+v.name, "nothing changed")
 	}
 	if now := run(t, a, invocations); now != running {
 		t.Errorf("a server has restarted:\n%s\n%s", running, now)
@@ -118,8 +118,7 @@ func TestOldCopyIsSetAside(t *testing.T) {
 	moveAll(a)
 	for _, v := range packagedServers {
 		record(a, v.write, 3)
-		p.say(a, template+"--remove name="+v.name, "runs on a alone")
-		p.say(b, template+"--remove name="+v.name, "no longer runs on b")
+		p.say(a, template+"--remove name="+v.name, "runs on a alone", "no longer runs on b")
 		for n := 1; n <= 3; n++ {
 			record(a, v.read, n)
 		}

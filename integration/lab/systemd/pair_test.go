@@ -58,7 +58,7 @@ func TestTwoMachinesWithBMCs(t *testing.T) {
 func hesitate(t *testing.T, m *machine, command string) {
 	answer := func(meanwhile, keys string) string {
 		return run(t, m, `rm -f /run/said; { until grep -qs y/n /run/said; do sleep 0.1; done; `+meanwhile+` printf '`+keys+`'
-			until grep -q ERROR /run/said; do grep -q Next /run/said && break; sleep 0.1; done; } | script -qfc '`+command+`' /run/said || true`)
+			until grep -q ERROR /run/said; do grep -q "site was changed" /run/said && break; sleep 0.1; done; } | script -qfc '`+command+`' /run/said || true`)
 	}
 	if output := answer("", `\003`); !strings.Contains(output, "nothing was changed") {
 		t.Errorf("after Ctrl-C:\n%s", output)
@@ -68,7 +68,7 @@ func hesitate(t *testing.T, m *machine, command string) {
 	}
 }
 
-// followReadme types the commands of the README. The template gets its answers on the first machine only.
+// followReadme types the commands of the README.
 func (s *site) followReadme(t *testing.T, answers string) {
 	page, err := os.ReadFile("../../../README.md")
 	if err != nil {

@@ -50,7 +50,7 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 
 	t.Log("each release follows a change of the other")
 	run(t, a, "echo first >/etc/counter/note; "+update+" dirs=/var/lib/counter,/etc/counter")
-	prints(b, update, "Next, on a")
+	prints(b, update, "was changed on b")
 	run(t, b, "crm -w resource move counter b; crm -w resource clear counter; echo second >>/etc/counter/note")
 	prints(b, update+" check=/health; crm configure show counter-unit-counter", `check="/health"`)
 	prints(a, update, "up to date")

@@ -68,15 +68,23 @@ func TestPlaybook(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.everywhere(t, "mkdir -p /etc/systole; "+slowMachines)
-	for _, changed := range []string{"4", "0"} {
-		play := exec.CommandContext(t.Context(), "ansible-playbook", "-i", dir+"/inventory", "../../../conf/examples/ansible/pair.yml")
+	play := func(changesOnA, changesOnB int, options ...string) {
+		t.Helper()
+		arguments := append([]string{"-i", dir + "/inventory", "../../../conf/examples/ansible/pair.yml"}, options...)
+		play := exec.CommandContext(t.Context(), "ansible-playbook", arguments...)
 		play.Env = append(os.Environ(), "HOME="+dir, "LC_ALL=C.UTF-8", "ANSIBLE_SSH_EXECUTABLE="+dir+"/ssh", "ANSIBLE_SSH_TRANSFER_METHOD=piped")
 		output, err := play.CombinedOutput()
 		t.Logf("%s", output)
-		if err != nil || len(regexp.MustCompile(`changed=`+changed+` +unreachable=0 +failed=0`).FindAll(output, -1)) != 2 {
-			t.Fatalf("want %s changes on each machine: %v", changed, err)
+		recap := fmt.Sprintf(`(?m)^a .*changed=%d .*failed=0 .*\nb .*changed=%d .*failed=0`, changesOnA, changesOnB)
+		if err != nil || !regexp.MustCompile(recap).Match(output) {
+			t.Fatalf("with %q, want %d and %d changes: %v", options, changesOnA, changesOnB, err)
 		}
 	}
+	play(4, 3, "--extra-vars", "virtual_ip=10.77.0.9")
+	play(1, 0, "--check") // the inventory has another address
+	play(1, 0)
+	play(0, 0, "--check")
+	play(0, 0)
 	s.watch(t)
 	for _, m := range s.machines {
 		if strings.Contains(string(m.journal()), secret) {
@@ -99,11 +107,11 @@ func TestUnattended(t *testing.T) {
 	s.everywhere(t, install+"; echo "+rand.Text()+rand.Text()+" > /run/systole-secret")
 	s.everywhere(t, "{ "+form+"; "+template+"; } 2>&1 | tee /run/said")
 	for _, m := range s.machines {
-		says(t, m, "cat /run/said", 0, "address=10.77.0.10", "tiebreaker=10.77.0.1")
+		says(t, m, "cat /run/said; crm configure show systole-template-vip", 0, "address=10.77.0.10", "tiebreaker=10.77.0.1")
 		says(t, m, form, 0, "nothing changed")
 		says(t, m, template, 0, "nothing changed")
 	}
-	says(t, a, template+" runs=once", 113, "different values")
+	says(t, a, template+" runs=once", 113, "runs cannot change")
 	// Without steps to take, both machines load the configuration at the same moment.
 	run(t, a, "crm -w resource stop vip services; crm -w configure delete vip service")
 	s.everywhere(t, template+" 2>&1 | tee /run/said")

@@ -75,8 +75,8 @@ func installLAMPTemplate(t *testing.T, p *pair) {
 	a, b := p.machines[0], p.machines[1]
 	poll(t, a, p.expand(bothOnline))
 	run(t, a, "mkdir /srv/export; crm configure property stop-all-resources=true")
-	run(t, a, "crm template lamp-pair --apply --yes web=apache storage=10.77.0.1:/site address="+p.address)
-	t.Log(try(t, b, "crm template lamp-pair --apply --yes")) // it fails, because the site may not start yet
+	// It fails, because the site may not start yet.
+	t.Log(try(t, a, "crm template lamp-pair --apply --yes web=apache storage=10.77.0.1:/site address="+p.address))
 	run(t, b, `crm -F resource param data set fstype none; crm -F resource param data set options bind; crm -F resource param data set device /srv/export
 		crm -w configure property stop-all-resources=false`)
 	p.onBoth(t, "mountpoint /srv/site || exit 0; "+makeTable+"; "+fmt.Sprintf(writePage, "/srv/site", addVisit))

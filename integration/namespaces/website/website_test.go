@@ -110,9 +110,8 @@ func (s *site) apply(web string, answers ...string) {
 		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
 	}
 	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site %s`, web, nscluster.VIP.Addr(), server, strings.Join(answers, " ")))
-	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
-		crm -F resource param data set fstype none
+		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site %s || crm configure show site`, web, nscluster.VIP.Addr(), server, strings.Join(answers, " ")))
+	s.sh(s.Nodes[1], `crm -F resource param data set fstype none
 		crm -F resource param data set options bind
 		crm -F resource param data set device `+disks+`/site
 		crm -w configure property stop-all-resources=false`)
