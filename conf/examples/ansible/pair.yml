@@ -17,6 +17,7 @@
         src: "{{ systole_package }}"
         dest: /var/cache/systole.deb
         mode: "0644"
+      register: package
 
     - name: Install Systole and nginx
       ansible.builtin.command: apt-get install --yes /var/cache/systole.deb nginx
@@ -38,9 +39,15 @@
     - name: Report why the cluster was not formed
       ansible.builtin.fail:
         msg: "{{ form.stderr }}"
-      when: form.rc != 0
+      when: form.rc | default(0) != 0
 
-    - name: Apply the template
-      ansible.builtin.command: crm template vip --apply --yes address={{ virtual_ip }} service=nginx
+    - name: Apply the template, or with --check only ask what would change
+      ansible.builtin.command: >-
+        crm template vip --apply --yes --output json {{ '--check' if ansible_check_mode else '' }}
+        address={{ virtual_ip }} service=nginx
+      when: not (ansible_check_mode and package.changed) # Systole may not be installed yet
+      run_once: true # it works on both machines
+      check_mode: false
       register: site
-      changed_when: "'nothing changed' not in site.stdout"
+      failed_when: site.rc not in [0, 111]
+      changed_when: site.rc == 111 or site.rc == 0 and (site.stdout | from_json).changed
