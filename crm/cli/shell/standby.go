@@ -120,23 +120,3 @@ func nodeOnline(ctx context.Context, c *Call) error {
 	}
 	return nil
 }
-
-// keepNodeStates gives the nodes of a loaded draft the standby and maintenance settings that they had in before,
-// unless the input has set them. A file from version control knows nothing of today's work on a machine.
-func (sh *Shell) keepNodeStates(e *editSession, before *cib.Element) {
-	root := e.root()
-	for old := range before.Path("configuration", "nodes").Each("node") {
-		for _, name := range []string{standbyAttribute, "maintenance"} {
-			setting := change.Attr{Tag: "instance_attributes", Name: name}
-			had, loaded := change.Find(old, setting), change.Node(root, old.Get("uname"))
-			if len(had) == 0 || !cib.True(had[0].Value) || loaded == nil || len(change.Find(loaded, setting)) > 0 {
-				continue
-			}
-			root = change.SetNodeAttribute(root, loaded, name, had[0].Value, sh.Now())
-			sh.Info("%s stays in %s, because the input does not mention it", old.Get("uname"), name)
-		}
-	}
-	if conf := root.Child("configuration"); conf != e.draft.Configuration() {
-		e.draft.Replace(conf)
-	}
-}

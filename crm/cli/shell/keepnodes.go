@@ -1,0 +1,64 @@
+package shell
+
+import (
+	"maps"
+	"slices"
+
+	"systole/crm/admin/change"
+	"systole/crm/cib"
+	"systole/crm/control/catalog"
+	"systole/crm/status"
+)
+
+// This file keeps the node attributes that record the state of a machine when a file is loaded. A file from version
+// control knows nothing of today's work on a machine, nor of the services for which "crm template" has prepared it.
+
+// keepNodeStates gives the nodes of a loaded draft the standby and maintenance settings and the templates' marks that
+// they had in before, unless the input has set them.
+func (sh *Shell) keepNodeStates(e *editSession, before *cib.Element) {
+	root := e.root()
+	modes := []string{standbyAttribute, "maintenance"}
+	names := slices.Concat(modes, templateMarks(status.Unpack(before, sh.Now())))
+	for old := range before.Path("configuration", "nodes").Each("node") {
+		node := old.Get("uname")
+		for _, name := range names {
+			setting := change.Attr{Tag: "instance_attributes", Name: name}
+			had, loaded := change.Find(old, setting), change.Node(root, node)
+			if len(had) == 0 || loaded == nil || len(change.Find(loaded, setting)) > 0 {
+				continue
+			}
+			switch value := had[0].Value; {
+			case !slices.Contains(modes, name):
+				sh.Info("%s keeps the template's attribute %s=%s, because the input does not mention it",
+					node, name, value)
+			case cib.True(value):
+				sh.Info("%s stays in %s, because the input does not mention it", node, name)
+			default:
+				continue
+			}
+			root = change.SetNodeAttribute(root, loaded, name, had[0].Value, sh.Now())
+		}
+	}
+	if conf := root.Child("configuration"); conf != e.draft.Configuration() {
+		e.draft.Replace(conf)
+	}
+}
+
+// templateMarks returns the names of the node attributes that mark a machine as prepared for one of the cluster's
+// sites. Only the templates that store data set them.
+func templateMarks(s *status.Status) (names []string) {
+	sites := slices.Collect(maps.Keys(catalog.StoredSites(s.Source.Child("configuration"))))
+	for _, service := range catalog.Read(s) {
+		sites = append(sites, service.Site)
+	}
+	for _, site := range sites {
+		if site.Template != catalog.ServiceTemplate && site != catalog.Lamp {
+			continue
+		}
+		for _, mark := range site.Attributes() {
+			names = append(names, string(mark))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
