@@ -11,6 +11,7 @@ import (
 	"systole/crm/admin/source"
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
+	"systole/crm/exit"
 	"systole/crm/readiness"
 	"systole/crm/readiness/standby"
 	"systole/crm/status"
@@ -23,7 +24,9 @@ const (
 	promotionTimeout = 15 * time.Second
 	// answerTimeout outlasts the warm-up that the daemon gives the server behind an address.
 	answerTimeout = time.Minute
-	pollInterval  = time.Second
+	// baselineTimeout bounds the client check before a move, which must not hold up the move from a sick node.
+	baselineTimeout = 10 * time.Second
+	pollInterval    = time.Second
 )
 
 // Trip is a planned move, with what worked before it.
@@ -32,8 +35,8 @@ type Trip struct {
 	before *status.Status
 	// services are the primitives that the move starts, and that were in service.
 	services []string
-	// addresses are the virtual IPs among them whose clients were served.
-	addresses []string
+	// addresses has the client check of each virtual IP among them that had no fault.
+	addresses map[string]readiness.Finding
 }
 
 // BeginTrip records what works now. Call it before the move is committed.
@@ -45,13 +48,34 @@ func BeginTrip(ctx context.Context, src *source.Source, before *cib.Element, mov
 			t.services = append(t.services, p.id)
 		}
 	}
-	findings, _ := served(ctx, src, standby.ServedRequest{Resources: t.services}) // without them, only monitors count
+	t.addresses = soundAddresses(ctx, src, t.services)
+	return t
+}
+
+// soundAddresses returns the client checks without a fault. If the daemon cannot be asked, only monitors count.
+func soundAddresses(ctx context.Context, src *source.Source, resources []string) map[string]readiness.Finding {
+	findings, _ := served(ctx, src, standby.ServedRequest{Resources: resources})
+	// The last finding for a service that has only just started or recovered does not show yet that it works.
+	if slices.ContainsFunc(findings, func(f readiness.Finding) bool { return !isReached(f) }) {
+		ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
+		defer cancel()
+		fresh, _ := served(ctx, src, standby.ServedRequest{Resources: resources, Fresh: true})
+		findings = append(findings, fresh...)
+	}
+	sound := map[string]readiness.Finding{}
 	for _, f := range findings {
 		if f.IsSound() {
-			t.addresses = append(t.addresses, f.Resource)
+			sound[f.Resource] = f
+		} else if f.Verdict.Concludes() {
+			delete(sound, f.Resource)
 		}
 	}
-	return t
+	return sound
+}
+
+// isReached reports whether a client check has got through to a server, and has found no fault.
+func isReached(f readiness.Finding) bool {
+	return f.IsSound() && (f.Verdict != readiness.NotChecked || f.PortIsOpen)
 }
 
 func served(ctx context.Context, src *source.Source, q standby.ServedRequest) ([]readiness.Finding, error) {
@@ -62,13 +86,14 @@ func served(ctx context.Context, src *source.Source, q standby.ServedRequest) ([
 	return standby.Served(ctx, client, q)
 }
 
-// Failure waits until the services work, and returns "". If one has failed on its new node, it says how. missed reports
-// that the command has missed another goal. A move that never left its node is no such failure. warn gets what is
-// unknown.
-func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, warn func(string)) (string, error) {
-	began := time.Now()
-	lastBusy := began
-	for {
+// Failure waits until the services work, and returns "". If one has failed on its new node, it says how, even if the
+// cluster has recovered the service since. missed reports that the command has already missed a goal. A move that
+// never left its node is no such failure. The error has exit status 113 if one of the goals no longer holds, or if
+// the clients' check has no result.
+func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, goals ...Goal) (string, error) {
+	lastBusy := time.Now()
+	var firstCheck time.Time
+	for isServed := false; ; {
 		asked := time.Now()
 		now, err := idleStatus(ctx, src)
 		if err != nil {
@@ -77,22 +102,34 @@ func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, war
 		if time.Since(asked) > pollInterval {
 			lastBusy = time.Now()
 		}
-		failed, down := t.failedOnTarget(now), t.down(now)
-		switch {
-		case failed != "" && (missed || down != ""):
+		down := t.down(now)
+		switch failed := t.failedOnTarget(now, missed || down != ""); {
+		case failed != "":
 			return failed, nil
-		case down == "" && missed, down != "" && t.isStuck(now):
+		case down == "" && missed:
 			return "", nil
+		case down != "" && t.isStuck(now), down == "" && isServed:
+			if missed {
+				return "", nil
+			}
+			return "", unsatisfied(missedGoals(now, goals))
 		case down != "" && time.Since(lastBusy) > promotionTimeout:
 			return down, nil
-		case down == "":
-			fault, unknown := t.askClients(ctx, src)
-			if unknown == "" || fault != "" {
+		case down != "":
+			isServed = false
+		default:
+			if firstCheck.IsZero() {
+				firstCheck = time.Now()
+			}
+			fault, unknown := t.askClients(ctx, src, now)
+			if fault != "" {
 				return fault, nil
 			}
-			if time.Since(began) > answerTimeout {
-				warn("it is not known whether clients are served: " + unknown)
-				return "", nil
+			if isServed = unknown == ""; isServed {
+				continue // a check takes time, so the answer may have come from a service that has already moved back
+			}
+			if time.Since(firstCheck) > answerTimeout {
+				return "", exit.Errorf(exit.Unsatisfied, "it is not known whether clients are served: %s", unknown)
 			}
 		}
 		if !wake.Sleep(ctx, pollInterval) {
@@ -112,10 +149,14 @@ func idleStatus(ctx context.Context, src *source.Source) (*status.Status, error)
 	return status.Unpack(doc.Root(), time.Now()), nil
 }
 
-// failedOnTarget names the first primitive that has newly failed on a node to which the move has sent it.
-func (t *Trip) failedOnTarget(now *status.Status) string {
+// failedOnTarget names the first primitive that has newly failed on a node to which the move has sent it. One
+// that was not in service before counts only if it may be the cause of other harm.
+func (t *Trip) failedOnTarget(now *status.Status, hasDoneHarm bool) string {
 	before := primitivesIn(t.before, "").byID()
 	for _, p := range primitivesIn(now, "") {
+		if !hasDoneHarm && !slices.Contains(t.services, p.id) {
+			continue
+		}
 		for _, node := range slices.Sorted(maps.Keys(t.move.Starts)) {
 			if slices.Contains(t.move.Starts[node], p.id) && p.failuresOn(node) > before[p.id].failuresOn(node) {
 				return p.id + " has failed on " + node
@@ -149,8 +190,9 @@ func (t *Trip) isStuck(now *status.Status) bool {
 }
 
 // askClients has the addresses checked, and returns the first fault, or else the first check without a result.
-func (t *Trip) askClients(ctx context.Context, src *source.Source) (fault, unknown string) {
-	findings, err := served(ctx, src, standby.ServedRequest{Resources: t.addresses, Fresh: true})
+func (t *Trip) askClients(ctx context.Context, src *source.Source, now *status.Status) (fault, unknown string) {
+	addresses := slices.Sorted(maps.Keys(t.addresses))
+	findings, err := served(ctx, src, standby.ServedRequest{Resources: addresses, Fresh: true})
 	if err != nil {
 		return "", source.Message(err)
 	}
@@ -158,11 +200,23 @@ func (t *Trip) askClients(ctx context.Context, src *source.Source) (fault, unkno
 		if _, faulty := f.Problem(); faulty {
 			return fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail), ""
 		}
-		if !f.Verdict.Concludes() && unknown == "" {
+		provesLess := isReached(t.addresses[f.Resource]) && !isReached(f)
+		if (!f.Verdict.Concludes() || provesLess) && unknown == "" {
 			unknown = f.String()
 		}
+		addresses = slices.DeleteFunc(addresses, func(id string) bool { return id == f.Resource })
+	}
+	// The daemon leaves an address out while it, or a resource behind it, does not run normally.
+	if unknown == "" && len(addresses) > 0 && !t.wasStopped(now) {
+		unknown = addresses[0] + " or a resource behind it is not running normally"
 	}
 	return "", unknown
+}
+
+// wasStopped reports whether somebody has stopped or deleted one of the services since the move began.
+func (t *Trip) wasStopped(now *status.Status) bool {
+	current := primitivesIn(now, "").byID()
+	return slices.ContainsFunc(t.services, func(id string) bool { return current[id].disabled() })
 }
 
 // Home is the node on which a top-level resource was before a move.

@@ -23,17 +23,26 @@ func Await(ctx context.Context, src *source.Source, before *cib.Element, goals .
 		return nil, err
 	}
 	now := status.Unpack(after.Root(), time.Now())
-	var missed []string
-	for _, check := range goals {
-		missed = append(missed, check(now)...)
-	}
+	missed := missedGoals(now, goals)
 	if missed == nil {
 		missed = regressions(status.Unpack(before, now.Now), now)
 	}
-	if missed != nil {
-		return after, exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
+	return after, unsatisfied(missed)
+}
+
+func missedGoals(now *status.Status, goals []Goal) (missed []string) {
+	for _, check := range goals {
+		missed = append(missed, check(now)...)
 	}
-	return after, nil
+	return missed
+}
+
+// unsatisfied returns an error with exit status 113 that lists what was missed, or nil if nothing was.
+func unsatisfied(missed []string) error {
+	if missed == nil {
+		return nil
+	}
+	return exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
 }
 
 // Idle waits until the running cluster has nothing more to do.

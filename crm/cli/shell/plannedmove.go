@@ -60,7 +60,7 @@ func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
 	if after == nil || trip == nil || check.acceptsOutage() || err != nil && !missed {
 		return err
 	}
-	failure, waitErr := trip.Failure(ctx, c.Source, missed, func(text string) { c.Warn("%s", text) })
+	failure, waitErr := trip.Failure(ctx, c.Source, missed, m.goals...)
 	if failure == "" {
 		return errors.Join(err, waitErr)
 	}
