@@ -31,7 +31,7 @@ var mute = map[string]string{
 	"ra":        "validate",
 	"resource":  "restart cleanup refresh reload secret",
 	"site":      "import backup restore https schedule",
-	"template":  "lvs-dr lvs-dr-ipv6 lvs-nat lvs-nat-one-network lvs-tun ha-lamp",
+	"template":  "lvs-dr lvs-dr-ipv6 lvs-nat lvs-nat-one-network lvs-tun ha-lamp work",
 }
 
 // TestShowingCommandsHaveJSON: whoever adds a command says what it shows.
