@@ -27,10 +27,10 @@ var judges = []string{
 	"crm/readiness/standby",
 }
 
-// borrowed has the library's files that need a name, and cannot import the catalog. Each may have only this text.
-var borrowed = map[string]string{
-	"crm/options/attributes.go":  catalog.EditionMeta,
-	"agents/website/exposure.go": "(with " + catalog.Lamp.Key() + ": " + catalog.Lamp.Command("--update") + " webroot=",
+// borrowed has the library's files that need a name, and cannot import the catalog. Each may have only these texts.
+var borrowed = map[string][]string{
+	"crm/options/attributes.go":  {catalog.EditionMeta, catalog.PausedMeta},
+	"agents/website/exposure.go": {"(with " + catalog.Lamp.Key() + ": " + catalog.Lamp.Command("--update") + " webroot="},
 }
 
 func TestTemplatesKeepTheirNames(t *testing.T) {
@@ -46,9 +46,11 @@ func TestTemplatesKeepTheirNames(t *testing.T) {
 		}
 		for _, s := range all[pkg] {
 			for node, text := range stringsIn(s.file) {
-				if allowed, borrows := borrowed[s.path]; borrows && strings.Contains(text, allowed) {
-					text = strings.ReplaceAll(text, allowed, "")
-					delete(unused, s.path)
+				for _, allowed := range borrowed[s.path] {
+					if strings.Contains(text, allowed) {
+						text = strings.ReplaceAll(text, allowed, "")
+						delete(unused, s.path)
+					}
 				}
 				if name := names.spelled(pkg, text); name != "" {
 					t.Errorf("%s spells %q: ask crm/control/catalog", s.position(node), name)
