@@ -192,11 +192,7 @@ func (s *session) conclude(ctx context.Context, r template.Rollout) error {
 	for _, job := range r.Jobs {
 		worked = template.Union(worked, []string{job.Node})
 	}
-	if worked == nil {
-		s.IO.Printf("The %s is up to date; nothing changed.\n", s.template.Noun)
-	} else {
-		s.IO.Printf("The %s was changed on %s.\n", s.template.Noun, plaintext.And(worked))
-	}
+	s.IO.Printf("%s\n", outcome(s.template.Noun, worked, r.Skipped))
 	defer s.printSkipped(r.Skipped)
 	loads := slices.ContainsFunc(r.Jobs, func(j template.Job) bool { return j.Task == template.Load })
 	if !r.Loaded && !loads {
@@ -211,6 +207,8 @@ func (s *session) conclude(ctx context.Context, r template.Rollout) error {
 		s.printSummary(ctx, r.Site, r.Skipped == nil)
 	case hasNewMachine:
 		s.printJoinSummary(ctx, r.Site)
+	case worked == nil && r.Skipped != nil:
+		return nil
 	case worked == nil:
 		s.printDone()
 	default:
@@ -219,6 +217,17 @@ func (s *session) conclude(ctx context.Context, r template.Rollout) error {
 	}
 	s.printDrillHint(ctx, r.Site)
 	return nil
+}
+
+// outcome says on which machines the command has worked. A site is not up to date while one of them is skipped.
+func outcome(noun string, worked []string, skipped []template.Skipped) string {
+	switch {
+	case worked != nil:
+		return fmt.Sprintf("The %s was changed on %s.", noun, plaintext.And(worked))
+	case skipped != nil:
+		return fmt.Sprintf("Nothing changed, but the %s may not be up to date on all machines.", noun)
+	}
+	return fmt.Sprintf("The %s is up to date; nothing changed.", noun)
 }
 
 // awaitRunning waits for the cluster, and fails unless the site runs, and is served from its storage.

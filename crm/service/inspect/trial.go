@@ -63,7 +63,7 @@ const (
 	retryPeriod   = 4 * time.Second
 	retryInterval = 250 * time.Millisecond
 	// trialsTimeout limits all trials, so that the inspection returns in time whatever the timeout of a check.
-	trialsTimeout = inspectTimeout / 2
+	trialsTimeout = 15 * time.Second
 )
 
 func runTrials(ctx context.Context, trials []Trial, units map[string]Unit) []TrialResult {
