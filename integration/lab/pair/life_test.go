@@ -68,7 +68,7 @@ func TestLifeOfASite(t *testing.T) {
 	m.healthyOn(m.b)
 	m.run(m.a, served)
 
-	back := m.run(m.b, "crm template lamp-pair --remove --yes | sed -n 's/.*\\(crm template lamp-pair --apply\\)/\\1/p'")
+	back := m.run(m.b, "crm template lamp-pair --remove --yes 2>&1 | sed -n 's/.*\\(crm template lamp-pair --apply\\)/\\1/p'")
 	m.refused(m.a, "crm configure show | grep -e lamp -e site || echo gone; false", "gone")
 	m.run(m.a, strings.TrimSpace(back)+" --yes; "+served)
 }
