@@ -41,12 +41,9 @@ func (s *session) work(ctx context.Context, o order) error {
 	return s.prepare(ctx, site, o)
 }
 
-// checkConsent refuses a step that formats or copies, unless the confirmed plan has named it.
 func (o order) checkConsent(steps ...[]template.Step) error {
-	for _, step := range slices.Concat(steps...) {
-		if step.NeedsConsent() && !slices.Contains(o.Consents, step.What) {
-			return fmt.Errorf("%w\nthe plan did not have this step: %s", errStateChanged, step.What)
-		}
+	if err := o.Consents.Check(steps...); err != nil {
+		return fmt.Errorf("%w\n%w", errStateChanged, err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ type order struct {
 	// OnlyUpdates is that of the job.
 	OnlyUpdates bool `json:"only_updates,omitempty"`
 	// Consents are the steps in the confirmed plan that format or copy.
-	Consents    []string             `json:"consents,omitempty"`
+	Consents    template.Consents    `json:"consents,omitempty"`
 	RemovalMode template.RemovalMode `json:"removal_mode,omitempty"`
 	Force       bool                 `json:"force,omitempty"`
 	// Proxy has the environment variables with which the command would download WordPress.

@@ -187,8 +187,21 @@ func (j Job) allSteps() []Step {
 	return slices.Concat(j.Update.Before, j.Update.After, []Step{j.Update.Finish()}, j.Steps)
 }
 
-// Consents returns the descriptions of the job's steps that no machine may take unless the owner has seen them.
-func (j Job) Consents() (named []string) {
+// Consents are the descriptions of the steps that no machine may take unless the owner has seen them.
+type Consents []string
+
+// Check refuses a step that formats or copies, unless the confirmed plan has named it.
+func (c Consents) Check(steps ...[]Step) error {
+	for _, step := range slices.Concat(steps...) {
+		if step.NeedsConsent() && !slices.Contains(c, step.What) {
+			return fmt.Errorf("the plan did not have this step: %s", step.What)
+		}
+	}
+	return nil
+}
+
+// Consents returns those that the job needs.
+func (j Job) Consents() (named Consents) {
 	for _, s := range j.allSteps() {
 		if s.NeedsConsent() {
 			named = append(named, s.What)

@@ -2,7 +2,6 @@ package builtin
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -40,22 +39,13 @@ func (s *story) runJob(g Goal, job template.Job) error {
 	}
 	plan, err := site.Plan(c)
 	if err == nil {
-		err = checkConsent(job, plan.Steps[c.Here])
+		err = job.Consents().Check(plan.Steps[c.Here])
 	}
 	if err == nil {
 		s.out.steps("prepare", plan.Steps[c.Here])
 		s.carryOut(s.machine(c.Here), s.last, plan.Steps[c.Here]...)
 	}
 	return err
-}
-
-func checkConsent(job template.Job, steps ...[]Step) error {
-	for _, step := range slices.Concat(steps...) {
-		if step.NeedsConsent() && !slices.Contains(job.Consents(), step.What) {
-			return fmt.Errorf("the plan did not have this step: %s", step.What)
-		}
-	}
-	return nil
 }
 
 func (s *story) load(site Site, c Cluster, job template.Job) error {
@@ -71,7 +61,7 @@ func (s *story) load(site Site, c Cluster, job template.Job) error {
 		work = plan.Handover.Work
 	}
 	work.Before = slices.Concat(plan.Properties, work.Before)
-	if err := checkConsent(job, work.Before); err != nil {
+	if err := job.Consents().Check(work.Before); err != nil {
 		return err
 	}
 	err = s.work(c.Here, work, func() error {
@@ -138,7 +128,7 @@ func (s *story) update(g Goal, c Cluster, job template.Job) error {
 	}
 	plan, err := u.Plan(c)
 	if err == nil {
-		err = checkConsent(job, plan.Before, plan.After)
+		err = job.Consents().Check(plan.Before, plan.After)
 	}
 	if err == nil {
 		err = s.revise(u, c)
