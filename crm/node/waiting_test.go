@@ -78,6 +78,7 @@ func TestWaitingPairForgetsAStopWhenItsMachineDies(t *testing.T) {
 		if err := b.confirm("a"); err != nil {
 			t.Fatal(err)
 		}
+		c.runsOn("db", "b") // until b has taken it over, the stop rightly outlasts the reboot
 		c.net.HealAll()
 		a.start(nil)
 		c.together()
