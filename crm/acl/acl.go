@@ -21,6 +21,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/crm/redact"
+	"systole/crm/status"
 )
 
 // User is the caller's account on the operating system.
@@ -72,7 +73,7 @@ func Roles(c *cib.CIB, u User) []string {
 
 // rulesOf collects a user's permissions.
 func rulesOf(c *cib.CIB, u User, ask redact.Marks) (rules, error) {
-	out, roles := rules{user: u.Name, private: redact.Recorded(c.Root(), ask)}, Roles(c, u)
+	out, roles := rules{user: u.Name, private: status.RecordedMarks(c.Root(), ask)}, Roles(c, u)
 	for role := range c.Section("acls").Each("acl_role") {
 		if slices.Contains(roles, role.ID()) {
 			out.permissions = slices.AppendSeq(out.permissions, role.Each("acl_permission"))

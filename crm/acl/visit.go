@@ -5,11 +5,12 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/redact"
+	"systole/crm/status"
 )
 
 // Visit returns the view for a user without a role while ACLs are disabled: read-only, and without the secrets.
 func Visit(c *cib.CIB, user string, ask redact.Marks) (*Sight, error) {
-	return rules{user: user, private: redact.Recorded(c.Root(), ask), permissions: []*cib.Element{
+	return rules{user: user, private: status.RecordedMarks(c.Root(), ask), permissions: []*cib.Element{
 		cib.New("acl_permission", "id", "visit", "kind", "read", "xpath", "/cib"),
 		cib.New("acl_permission", "id", "visit-secrets", "kind", "deny", "xpath", redact.XPath),
 	}}.view(c.Root())

@@ -28,7 +28,7 @@ func (s *Server) masked(ctx context.Context) (*cib.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	secretParams := redact.Recorded(c.Root(), func(agent resources.AgentID) []string {
+	secretParams := status.RecordedMarks(c.Root(), func(agent resources.AgentID) []string {
 		m, err := s.agents.Metadata(ctx, agent)
 		if err != nil {
 			return nil

@@ -20,6 +20,7 @@ import (
 	"systole/crm/lease"
 	"systole/crm/redact"
 	"systole/crm/service/alerts"
+	"systole/crm/status"
 	"systole/resources"
 )
 
@@ -260,7 +261,7 @@ func (f *fences) agent(ctx context.Context, call fencing.Call) resources.Result 
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	res := f.fencer.Fence(ctx, call)
-	private := redact.Recorded(f.lastKnown().Root(), nil) // fencing must not wait for an agent's metadata
+	private := status.RecordedMarks(f.lastKnown().Root(), nil) // fencing must not wait for an agent's metadata
 	res = redact.Result(res, redact.Among(call.Device.Params, private(resources.AgentID{Class: resources.ClassStonith, Type: call.Device.Agent})))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		res = res.Late(call.Timeout, "stonith-timeout, or the device's "+call.TimeoutParam())

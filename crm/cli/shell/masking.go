@@ -10,6 +10,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/redact"
+	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -45,7 +46,7 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	} else if c, err := sh.Source.ReadLocal(ctx); err == nil {
 		current = c.Root()
 	}
-	return redact.Find(d.Configuration(), redact.Recorded(current, func(agent resources.AgentID) []string {
+	return redact.Find(d.Configuration(), status.RecordedMarks(current, func(agent resources.AgentID) []string {
 		m, err := sh.Agents.Metadata(ctx, agent)
 		if err != nil {
 			return nil

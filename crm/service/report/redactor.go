@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/redact"
+	"systole/crm/status"
 )
 
 // redactor removes secrets, arguments and descriptions from the CIBs and texts of a report.
@@ -27,7 +28,7 @@ const maxHistoryBytes = 64 << 20
 // newRedactor collects the secrets of the current CIB and of earlier configurations, because an old password may still be
 // in a log or in another parameter. changes has the newest first.
 func (l Local) newRedactor(ctx context.Context, root *cib.Element, changes []api.Change) redactor {
-	r := redactor{marks: redact.Recorded(root, l.Private.In(ctx))}
+	r := redactor{marks: status.RecordedMarks(root, l.Private.In(ctx))}
 	r.values = redact.Find(root, r.marks).Values()
 	var free freeText
 	shown := free.mask(root)
@@ -66,7 +67,7 @@ func (r redactor) json(v any) []byte {
 
 // document returns a CIB as XML without secrets. It also searches that CIB for secrets, because it may be older than the history.
 func (r redactor) document(root *cib.Element) []byte {
-	secrets := redact.Find(root, redact.Recorded(root, r.marks))
+	secrets := redact.Find(root, status.RecordedMarks(root, r.marks))
 	values := append(secrets.Values(), r.values...)
 	var free freeText
 	free.mask(root) // also collects the arguments of commands that are masked whole, as secrets
