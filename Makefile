@@ -288,13 +288,13 @@ prop: ## property tests with CHECKS random inputs each, others in each run (SEED
 	go test -count=1 -run Prop -timeout 60m $(call linking,pgregory.net/rapid) -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
-	$(call test,./crm/scheduler/... ./crm/control/plancache ./crm/status,-count=1 -run Prop -timeout 2h -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1))
+	$(call test,./crm/planning/scheduler/... ./crm/control/plancache ./crm/planning/status,-count=1 -run Prop -timeout 2h -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1))
 
-fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
+fuzz: ## fuzz one target: make fuzz PKG=./crm/config/cib TARGET=FuzzParse FUZZTIME=30s
 	go test -run '^$$' -fuzz '^$(TARGET)$$' -fuzztime $(FUZZTIME) $(PKG)
 
 parity: build ## score the scheduler against the reference's cases in CASES
-	@test -d $(CASES) || { echo "parity: no cases in $(CASES); the project's own golden cases still run: go test ./crm/scheduler"; exit 0; }; \
+	@test -d $(CASES) || { echo "parity: no cases in $(CASES); the project's own golden cases still run: go test ./crm/planning/scheduler"; exit 0; }; \
 	go run ./integration/scheduler/parity -cases $(CASES) -cmd bin/crm_simulate -floor integration/scheduler/parity/floor
 
 differential: build ## plans after random events, beside Debian 13's crm_simulate (SEED= COUNT= CASES=; REFERENCE=program, or root to install one)
@@ -340,7 +340,7 @@ measurements:
 	bin/systole-demo load
 
 bench: build demo-tool ## store and scheduler; then tools, 100 resources, idle daemons and a cold start on three nodes
-	go test -run '^$$' -bench . -benchtime 2s ./crm/consensus/store ./crm/command ./crm/cib ./crm/scheduler
+	go test -run '^$$' -bench . -benchtime 2s ./crm/consensus/store ./crm/consensus/command ./crm/config/cib ./crm/planning/scheduler
 	@bin/systole-demo load
 	@bin/systole-demo load --native
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
-	"systole/crm/lease"
 )
 
 var compareAddrs = cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })

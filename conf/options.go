@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/crm/service/cluster"
 )
 

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"syscall"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools"
-	"systole/crm/exit"
 )
 
 func main() {

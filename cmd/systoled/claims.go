@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"systole/agents/vip"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
 	"systole/crm/service/secret"
 	"systole/crm/service/vipclaim"
 	"systole/resources"

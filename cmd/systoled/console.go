@@ -19,7 +19,7 @@ import (
 
 	"systole/agents/process"
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/console"
 )
 

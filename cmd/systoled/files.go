@@ -20,16 +20,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
-	"systole/crm/effective"
-	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
 	"systole/crm/service/lvs"
-	"systole/crm/status"
 )
 
 // lateNode forwards to the node once it exists, because the agents and the guard are created first. Until then it returns

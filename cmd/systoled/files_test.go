@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/crm/node/leaseholder"
 )
 

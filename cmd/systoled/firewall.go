@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/agents/guard/ruleset"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // This file keeps Systole's own rules out of the firewall that is saved below /etc, and warns if it cannot.

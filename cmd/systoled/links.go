@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/service/alerts"
 	"systole/crm/service/cluster"
 )

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/term"
 
+	"systole/crm/config/redact"
 	"systole/crm/consensus/wake"
-	"systole/crm/redact"
 	"systole/crm/service/events"
 	"systole/crm/view/display"
 	"systole/resources"

@@ -23,9 +23,9 @@ import (
 	"systole/agents"
 	"systole/conf"
 	"systole/conf/release"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/store"
-	"systole/crm/exit"
-	"systole/crm/readiness/datasearch"
+	"systole/crm/service/standby/datasearch"
 )
 
 func main() {

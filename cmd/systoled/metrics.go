@@ -11,7 +11,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/conf/release"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/transport"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/lvs/directorstate"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/resources/executor"
 )
 

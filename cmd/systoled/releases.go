@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/fencing"
-	"systole/crm/problem"
 	"systole/resources"
 )
 

@@ -3,8 +3,8 @@ package main
 import (
 	"golang.org/x/sys/unix"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 )
 
 // leastRunBytes is the free space below which a start is likely to fail.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/agents/fence/sbd"
+	"systole/crm/api/problem"
 	"systole/crm/node/watchdog"
-	"systole/crm/problem"
 )
 
 // This file keeps sbd, the daemon for fencing through shared disks, running on this node if a fence_sbd resource needs it.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file stores which resources are "spared": allowed to keep running after the lease has expired, and for how long. The

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/service/templatejob"
 )
 

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // Client sends requests to one daemon. It is safe for concurrent use and keeps connections open.

@@ -8,7 +8,7 @@ import (
 // This file has the errors of the API. The daemon sends them with an HTTP status, and Client returns them to the tools,
 // which end with their exit status.
 
-// The exit statuses in the API's answers. They are those of Pacemaker's tools; see crm/exit.
+// The exit statuses in the API's answers. They are those of Pacemaker's tools; see crm/api/exit.
 const (
 	CodeError        = 1
 	CodePrivilege    = 4

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/resources"
 )
 

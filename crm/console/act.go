@@ -15,10 +15,10 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/preview"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/api/problem"
 	"systole/crm/cli"
-	"systole/crm/exit"
-	"systole/crm/problem"
+	"systole/crm/config/cib"
 	"systole/crm/readiness"
 )
 

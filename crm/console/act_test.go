@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"systole/crm/cli"
-	"systole/crm/simulate"
+	"systole/crm/planning/simulate"
 )
 
 // operator gives alice the role that docs/security.md shows.

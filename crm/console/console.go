@@ -22,11 +22,11 @@ import (
 	"path"
 	"time"
 
+	"systole/crm/admin/account"
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
-	"systole/crm/console/account"
 	"systole/crm/service/cluster"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/service/rpc"

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/planning/simulate"
 	"systole/crm/service/cluster"
-	"systole/crm/simulate"
 )
 
 func TestSigningInAndOut(t *testing.T) {

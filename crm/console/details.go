@@ -10,11 +10,11 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/redact"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/redact"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/crm/view/display"
 	"systole/resources"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/simulate"
+	"systole/crm/planning/simulate"
 )
 
 func TestResourceDetails(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"systole/crm/control/catalog/farmtest"
+	"systole/crm/planning/status"
 	"systole/crm/service/lvs"
-	"systole/crm/status"
 	"systole/crm/view/display"
 )
 

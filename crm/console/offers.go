@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // This file decides which buttons a resource gets. One that could not do what it says is not offered.

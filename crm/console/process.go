@@ -16,9 +16,9 @@ import (
 	"golang.org/x/net/netutil"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
 )
 
 // Program is the name under which `crm tool` runs the console. systoled starts it if systole.conf sets a console address.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/display"
 )
 

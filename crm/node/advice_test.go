@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/readiness"
 	"systole/resources"
 )

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/service/alerts"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 )
 
 // This file is the part of the heartbeater that handles incoming datagrams: the nodes' beats (lease requests), the DC's grants,

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 )
 
 // outbox keeps what a heartbeater sends.

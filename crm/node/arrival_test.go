@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 	"systole/resources/executor"
 )

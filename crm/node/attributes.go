@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/node/attrs"
 	"systole/crm/service/rpc"
 )

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/controller"
-	"systole/crm/lease"
 )
 
 // This file extends the leases of auxiliaries, the nodes without a vote beside a pair, while the pair has no DC (rules A2,

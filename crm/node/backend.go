@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"systole/crm/api"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/apiserver"
 	"systole/resources"
 )

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/control/controller"
-	"systole/crm/lease"
 )
 
 // This file lets other parts read what the DC knows from the nodes' beats (their periodic lease requests). The heartbeater

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 )
 
 // This file tests the TCP path between the DC and a node in both directions. Beats use UDP, so a node can seem alive
-// although no order reaches it (rule W2 in crm/lease/DESIGN.md).
+// although no order reaches it (rule W2 in crm/consensus/lease/DESIGN.md).
 
 const pathCheck = "/rpc/check"
 

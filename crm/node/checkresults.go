@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/node/leaseholder"
 	"systole/resources"
 	"systole/resources/executor"

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/planning/status"
 )
 
 // This file compares the wall clock with that of the DC. Leases do not depend on it, but retries, rules and certificates do.

@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
 	"systole/crm/service/proposal"
 )
 

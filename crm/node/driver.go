@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
-	"systole/crm/exit"
-	"systole/crm/lease"
 	"systole/crm/service/events"
 )
 

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
 	"systole/crm/service/events"
 )
 

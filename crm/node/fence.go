@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/redact"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/lease"
-	"systole/crm/redact"
+	"systole/crm/planning/status"
 	"systole/crm/service/alerts"
-	"systole/crm/status"
 	"systole/resources"
 )
 

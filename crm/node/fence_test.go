@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
 	"systole/crm/service/alerts"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 // Each of these fencings has healed, but together they need an administrator, who can also clear them.

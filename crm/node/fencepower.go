@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/fencing"
-	"systole/crm/problem"
 )
 
 // This file compares what fence devices say about a machine's power with what the cluster sees.

@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/quorum"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file caches the failover forecast (what would happen if a node failed), which is costly to compute.

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
-	"systole/crm/lease"
 )
 
 // This file is the way to the cluster's log and to the DC, from any node: it passes requests on to the leader.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/fencing"
-	"systole/crm/lease"
 	"systole/crm/service/events"
 )
 

@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
-	"systole/crm/lease"
 	"systole/crm/service/cluster"
 )
 

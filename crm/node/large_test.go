@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 // A node reads a large CIB from its own copy. That must have what another node has just written.

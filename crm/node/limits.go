@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/consensus/command"
 	"systole/crm/control/sizelimit"
-	"systole/crm/exit"
-	"systole/crm/isotime"
 )
 
 // This file refuses configuration changes that are too large or unsafe, before the node proposes them.

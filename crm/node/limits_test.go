@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // A parameter that is too long for an agent is refused with its name, whatever tool sets it, and

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/membership"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/controller"
 	"systole/crm/node/leaseholder"
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 	"systole/resources/executor"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // In maintenance nothing is managed: a daemon that is away for long, by accident or on

@@ -11,11 +11,11 @@
 //	reporter         writes the results of operations into the log
 //	alerts           runs the configured alert programs; see crm/service/alerts
 //	events           keeps what has happened, for "crm history events"; see crm/service/events
-//	problemMonitor   finds problems, and announces them as events and alerts; see crm/problem
+//	problemMonitor   finds problems, and announces them as events and alerts; see crm/api/problem
 //	servers          answer other nodes, the API, and nodes that want to join
 //	store, executor  see these packages
 //
-// They share one value, the node's lease (crm/lease.NodeLease). crm/node/leaseholder protects it with a lock; nobody may wait for
+// They share one value, the node's lease (crm/consensus/lease.NodeLease). crm/node/leaseholder protects it with a lock; nobody may wait for
 // anything while holding that lock. DESIGN.md says how the parts work together and what happens when each fails.
 package node
 
@@ -31,17 +31,17 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
-	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
-	"systole/crm/problem"
 	"systole/crm/service/alerts"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"

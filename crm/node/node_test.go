@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/node/attrs"
 	"systole/crm/service/cluster"
 	"systole/resources"

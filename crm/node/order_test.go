@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/service/rpc"

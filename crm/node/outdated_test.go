@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/resources"
 )

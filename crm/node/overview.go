@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
+	"systole/crm/planning/transition"
 	"systole/crm/service/lvs/directorstate"
-	"systole/crm/transition"
 )
 
 // overview answers the API's requests about the state of the cluster. It changes nothing.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/api/problem"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
 	"systole/resources"
 )
 

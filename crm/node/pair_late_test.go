@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/pair"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/pair"
 	"systole/resources"
 )

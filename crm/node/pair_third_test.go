@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
-	"systole/crm/problem"
 	"systole/crm/service/cluster"
 	"systole/integration/sim/fabric"
 )

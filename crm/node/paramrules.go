@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/crm/consensus/wake"
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

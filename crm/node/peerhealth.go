@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/controller"
-	"systole/crm/lease"
 )
 
 // This file is the part of the heartbeater that checks, while this node is the leader, whether the other nodes accept its log

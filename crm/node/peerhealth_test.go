@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/integration/sim/fabric"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // set changes a cluster option.

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/previous"
 )

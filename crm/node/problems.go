@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
-	"systole/crm/problem"
+	"systole/crm/planning/status"
 	"systole/crm/service/alerts"
-	"systole/crm/status"
 	"systole/crm/view/health"
 )
 

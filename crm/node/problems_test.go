@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/service/events"
 	"systole/resources"
 )

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 )
 
 // This file delays the all-clear after an outage: a service that has started again counts as down until its virtual IP has

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/exit"
-	"systole/crm/redact"
+	"systole/crm/api/exit"
+	"systole/crm/config/redact"
+	"systole/crm/consensus/command"
 	"systole/resources"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"systole/crm/api"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 func TestReloadFromEveryNode(t *testing.T) {

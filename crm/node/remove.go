@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/status"
 )
 
 // This file prepares the removal of a node from the cluster: nothing may run there any more.

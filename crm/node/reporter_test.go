@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 	"systole/resources/executor"
 )

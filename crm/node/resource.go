@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/planning/transition"
 	"systole/crm/service/events"
-	"systole/crm/transition"
 	"systole/resources"
 )
 

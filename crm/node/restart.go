@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
-	"systole/crm/lease"
 )
 
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.

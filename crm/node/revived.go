@@ -6,17 +6,17 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 	"systole/resources/executor"
 )
 
 // This file notices when an administrator starts a failed unit by hand while the cluster waits to retry it (the option
-// failure-retry, crm/status/DESIGN.md). It never starts or stops anything.
+// failure-retry, crm/planning/status/DESIGN.md). It never starts or stops anything.
 
 // isRetried reports whether an instance has failure-retry. Its failed starts are then counted, for the back-off.
 func isRetried(c *cib.CIB, instance string) bool {

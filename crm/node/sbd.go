@@ -1,10 +1,10 @@
 package node
 
 import (
-	"systole/crm/command"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
 )
 
 // This file has what fencing through a shared disk must know of the cluster (agents/fence/sbd/DESIGN.md).

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"systole/crm/control/risk"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources/executor"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/lease"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 )
 
 // This file records that a machine is slow: one line in the log, and an event for each long stall of its disk.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/controller"
-	"systole/crm/lease"
 )
 
 func TestLongStallIsAnEvent(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
-	"systole/crm/lease"
 	"systole/crm/service/cluster"
 )
 

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/resources"
 	"systole/resources/executor"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/lease"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 )
 
 // This file measures this machine and its network, for "crm cluster timing" and for warnings.

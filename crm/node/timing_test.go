@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // A pause that falls between two looks at the clock is measured too, and the smallest detect-within outlasts it.

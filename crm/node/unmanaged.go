@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/node/leaseholder"
 	"systole/resources"
 	"systole/resources/executor"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/resources"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/consensus/command"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
 )
 
 // This file handles configuration changes while a machine of a two-node cluster has lost its peer and cannot commit to the log.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 )
 

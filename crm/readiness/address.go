@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/lists"
 	"systole/resources/servers"
 )
 
 // This file judges the probes of a virtual IP: whether clients are served now, and whether they would be on a standby. The probes
-// are sent by crm/readiness/standby from another node, the prober. A director is an LVS load balancer.
+// are sent by crm/service/standby from another node, the prober. A director is an LVS load balancer.
 
 // Certainty is how sure it is that clients use a port.
 type Certainty uint8

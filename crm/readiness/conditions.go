@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/view/lists"
 )
 

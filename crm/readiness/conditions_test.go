@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 )
 
 func TestAssess(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file finds the services whose data is meant to fail over with them. crm/readiness/leftbehind judges whether all of it does.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
 	"systole/crm/view/display"
 )
 

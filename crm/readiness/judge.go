@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

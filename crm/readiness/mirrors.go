@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 	"systole/crm/control/pair"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

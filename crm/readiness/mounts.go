@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 	"systole/resources"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/planner"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 	"systole/resources"
 )

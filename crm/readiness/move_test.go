@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"systole/crm/simulate"
+	"systole/crm/planning/simulate"
 )
 
 func TestForesee(t *testing.T) {

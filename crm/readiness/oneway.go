@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/control/risk"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 	"systole/resources/servers"
 )

@@ -3,8 +3,8 @@ package readiness
 import (
 	"slices"
 
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // This file finds the prerequisites of a resource: what would be running before its start, but is missing when a

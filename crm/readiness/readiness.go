@@ -1,6 +1,6 @@
 // Package readiness decides what must be checked to know that a node could take over a resource, and what the results mean.
 //
-// It does no I/O: crm/readiness/standby runs the checks, and crm/readiness/samefiles reads the files. See DESIGN.md.
+// It does no I/O: crm/service/standby runs the checks, and crm/service/standby/samefiles reads the files. See DESIGN.md.
 package readiness
 
 import (
@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

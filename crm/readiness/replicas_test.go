@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // degraded returns the cluster with these attributes on the recurring monitors of node b.

@@ -8,7 +8,7 @@ import (
 
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 	"systole/resources"
 	"systole/resources/servers"

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file finds the running virtual IPs, and the resources that clients reach through each.

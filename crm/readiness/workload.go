@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 	"systole/resources/servers"
 )
 
-// This file describes a primitive as a server, from the configuration. crm/readiness/usage finds the rest on the machine.
+// This file describes a primitive as a server, from the configuration. crm/service/standby/usage finds the rest on the machine.
 
 // Workload is a primitive as one node runs it, or would run it.
 type Workload struct {

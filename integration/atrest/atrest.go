@@ -17,9 +17,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // FailureTimeout is the failure-timeout that the templates write.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 )
 
 func TestSettingsAreThoseOfTheTemplates(t *testing.T) {

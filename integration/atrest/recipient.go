@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // Recipient is a receiver of alerts that remembers which problems it believes to be open. The zero value answers, and has
@@ -62,7 +62,7 @@ func (r *Recipient) Knows(open []problem.Problem) (err error) {
 }
 
 // continuesAs reports whether a message names a service or resource that an open outage keeps down. Its problem is then not
-// over, because an outage lasts until the service works again, even if the cause changes (crm/problem/DESIGN.md).
+// over, because an outage lasts until the service works again, even if the cause changes (crm/api/problem/DESIGN.md).
 func continuesAs(message string, outage problem.Problem) bool {
 	words := strings.FieldsFunc(message, func(r rune) bool { return strings.ContainsRune(" :;,@()", r) })
 	isNamed := func(name string) bool { return slices.Contains(words, name) }

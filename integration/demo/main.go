@@ -24,7 +24,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/integration/namespaces/bench"
 	"systole/integration/namespaces/chaos"
 	"systole/integration/namespaces/failover"

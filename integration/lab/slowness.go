@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // How fast the nodes are depends on this computer. Two similar computers can differ by a factor of ten, because the nodes

@@ -11,7 +11,7 @@ import (
 
 	"systole/conf"
 	"systole/conf/release"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // manualPages returns the manual pages and the completion scripts for the shells.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // This file makes the page of the kinds of problem.

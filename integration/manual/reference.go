@@ -11,9 +11,9 @@ import (
 	"systole/agents/check"
 	"systole/agents/ipvs/config"
 	"systole/conf"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/config/options"
 	"systole/crm/service/metrics"
 	"systole/resources"
 )

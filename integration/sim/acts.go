@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // act is one thing that administrators do. do returns what it was done to, in words, or "" if

@@ -11,8 +11,8 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 )
 
 // admin simulates an administrator who uses the command line tools on any node. It calls the API

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/integration/atrest"
 	"systole/integration/sim/fabric"
 	"systole/integration/waittest"

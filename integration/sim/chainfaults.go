@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/integration/atrest"
 )
 

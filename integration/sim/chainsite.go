@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/pair"
 	"systole/crm/node"
 	"systole/crm/service/alerts"

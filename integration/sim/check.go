@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
-	"systole/crm/lease"
-	"systole/crm/options"
 )
 
 // watch checks the rules that concern whole machines, every millisecond: there is at most one DC lease, a

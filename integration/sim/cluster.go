@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/integration/sim/fabric"
 )

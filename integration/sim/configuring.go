@@ -9,8 +9,8 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // How the administrator changes the configuration. Each change uses the function of the tool that does it.

@@ -23,10 +23,10 @@ const (
 	migration   = "crm/node.TestDisturbedMigration/"
 	interlock   = "control/interlock/interlock.go"
 	unconfirmed = "integration/sim.TestUnconfirmedCrash/a_farm,_swapped_false"
-	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
+	leaseClaim  = "crm/consensus/lease.TestProofComesAfterTheLease"
 )
 
-// edits break the rules of the ride-out (crm/lease/DESIGN.md), of witnesses and proofs, of retries, and of plans beside running operations.
+// edits break the rules of the ride-out (crm/consensus/lease/DESIGN.md), of witnesses and proofs, of retries, and of plans beside running operations.
 var edits = []edit{
 	{"R1 the policy is due with the lease", "node/leaseholder/permit.go", "over := end + rideOut.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
@@ -41,32 +41,32 @@ var edits = []edit{
 	{"R4 the plan is not frozen", "control/controller/controller.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "refreshed"},
 	{"R5 a node stops in silence", "node/heartbeater.go", "b.Stopping = h.permit.Stopping()", "", hiccupStory + "stopping"},
 	{"W7 absences do not add up", "lease/flapping.go", "n.absences = sum", "_ = sum", hiccupStory + "flapping"},
-	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
+	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/consensus/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
 	{"W2 no patience after a boot", "node/hiccup.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
 	{"a witness needs fencing", "command/nodes.go", "if !onlyVotes(root, name) {", "if true {", "integration/sim.TestDeadWitness"},
 	{"a witness is taken for idle", "command/nodes.go", " || len(r.MayRun()) > 0", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
 	{"proof: a node with data is excused", "control/controller/activeresources.go", "h.replica && !h.sharesData", "h.replica", control + "TestWhoIsExcused"},
 	{"proof: data needs no confirmation", "control/controller/proof.go", "return ByConfirmation", "return ByTimeout", control + "TestWhoWaitsForConfirmation"},
 	{"proof: a migration brings nothing", "control/controller/activeresources.go", "range c.migratedTo(r.Name)", "range []string{}", control + "TestWhoIsExcused"},
-	{"a failed stop has demoted", "command/activity.go", "return unknown\n}", "return MayRun\n}", "crm/command.TestActivity"},
+	{"a failed stop has demoted", "command/activity.go", "return unknown\n}", "return MayRun\n}", "crm/consensus/command.TestActivity"},
 	{"what is not probed is stopped", "control/activity/activity.go", "!recorded[id] && ", "false && ", "crm/control/planner.TestSchedule"},
 	{"a promotion has no rivals", "control/audit/promotion.go", "range a.mayBePromoted(promotion.rsc.BaseID)", `range a.mayBePromoted("")`, handovers + "cleaned_up"},
 	{"an action outlives its boot", "control/controller/nodes.go", "if rebooted {", "if false {", control + "TestActionsEndWithTheirBoot"},
 	{"a silent node's start is done", "control/controller/rideout.go", "last.Pending() && activates", "false && activates", control + "TestUnansweredStartHoldsItsDependents"},
-	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
+	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/planning/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobePresumedStops(e.Node)", "", hiccupStory + "standstill"},
 	{"an early loss ends the ride-out", "control/controller/run.go", "c.holdForLostNode(r, a), ", "", hiccupStory + "lie"},
 	{"a hiccup changes the balance", "control/controller/failback.go", "command.WithPreferences(input, preferredNodes)", "input", hiccupStory + "spread"},
 	{"a guest that migrates runs twice", "node/pairloop/meeting.go", "case a.Leaving:", "case false:", hiccupStory + "pair_migrates"},
-	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/lease.TestOvertakenOrderIsStale"},
+	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/consensus/lease.TestOvertakenOrderIsStale"},
 
 	{"A1 further machines vote", "node/voters.go", "p.Voteless = true", "", farmStory("all_off_and_a_shutdown")},
 	{"A1 a vote comes with the recall", "consensus/store/voters.go", "Step: Recall,", "Step: Promote,", "crm/consensus/store.TestNextChange"},
 	{"A2 nobody prolongs", "node/answer.go", "h.prolong(b)", "", farmStory("the_DC_crashes")},
 	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_for_good")},
 	{"A2 a booted machine prolongs", "control/pair/mode.go", "d.Actions.Arm || s.Sole()", "true", farmStory("an_old_log")},
-	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.restartEnded = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
+	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.restartEnded = now, now", "", "crm/consensus/lease.TestProlongedLeaseIsWaitedFor"},
 	{"A6 an auxiliary stops by itself", "node/giveup.go", "b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
 	{"A7 nothing is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "true", unconfirmed},
 	{"A7 what was taken is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "false", farmStory("a_replaced_director")},

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file has links that fail again and again, each time for less than the ride-out (rule W7 in crm/lease/DESIGN.md).
+// This file has links that fail again and again, each time for less than the ride-out (rule W7 in crm/consensus/lease/DESIGN.md).
 
 // flapsToFail is enough periods for the absences to add up.
 const flapsToFail = 10

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/service/apiserver"
 )
 

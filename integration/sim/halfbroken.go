@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
-	"systole/crm/lease"
 	"systole/integration/sim/fabric"
 )
 

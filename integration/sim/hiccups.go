@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
-// This file draws the ride-out (rules R1 to R5 in crm/lease/DESIGN.md), and silences that end near its beginning or its end.
+// This file draws the ride-out (rules R1 to R5 in crm/consensus/lease/DESIGN.md), and silences that end near its beginning or its end.
 
 const (
 	defaultRideOut = 6 * time.Second

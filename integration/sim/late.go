@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // lateOrder delays the order to start a service on a machine. Meanwhile the machine is lost and the

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
 	"systole/crm/service/events"

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/integration/sim/fabric"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/pair"
 	"systole/integration/sim/fabric"
 )

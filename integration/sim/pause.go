@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/crm/node/leaseholder"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // setting reads a number from the environment variable that make sim sets.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // kind is a kind of resource. Its value is the type of the agent in the CIB.

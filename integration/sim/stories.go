@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/integration/sim/fabric"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/store"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"

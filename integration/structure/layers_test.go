@@ -18,7 +18,7 @@ var core = []string{
 }
 
 // readinessIO has the packages below crm/readiness that gather the evidence. They count as part of crm/service.
-var readinessIO = []string{"crm/readiness/standby", "crm/readiness/datasearch", "crm/readiness/samefiles", "crm/readiness/usage"}
+var readinessIO = []string{"crm/service/standby", "crm/service/standby/datasearch", "crm/service/standby/samefiles", "crm/service/standby/usage"}
 
 // shell has the folders whose other packages may use goroutines, sockets and files.
 var shell = []string{"api", "consensus", "control/fencing", "service", "node", "admin", "setup", "console", "cli"}

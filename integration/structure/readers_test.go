@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// documentOwners are the packages and files that may take the XML of the CIB apart. All others ask crm/effective what the
-// configuration means, and crm/command what is recorded about a node.
+// documentOwners are the packages and files that may take the XML of the CIB apart. All others ask crm/config/effective what the
+// configuration means, and crm/consensus/command what is recorded about a node.
 var documentOwners = []string{
-	"crm/cib", "crm/command", "crm/effective", // the document, the records in it, and the meaning of its configuration
-	"crm/status", "crm/scheduler/actions/attributes.go", "crm/view/display/history.go", // also read histories that Pacemaker wrote
-	"crm/simulate", "crm/control/plancache/plancache.go", // write and compare status sections
+	"crm/config/cib", "crm/consensus/command", "crm/config/effective", // the document, the records in it, and the meaning of its configuration
+	"crm/planning/status", "crm/planning/scheduler/actions/attributes.go", "crm/view/display/history.go", // also read histories that Pacemaker wrote
+	"crm/planning/simulate", "crm/control/plancache/plancache.go", // write and compare status sections
 	"crm/view/analyze/parts.go", "crm/view/explain/edit.go", "crm/service/apiserver/eventacl.go", // edit a copy to try something out
 	"integration", // checks the product independently
 }
@@ -26,7 +26,7 @@ func TestOneFactHasOneReader(t *testing.T) {
 				if i := slices.IndexFunc(documentOwners, func(owner string) bool { return under(s.path, owner) }); i >= 0 {
 					used[documentOwners[i]] = true
 				} else {
-					t.Errorf("%s: ask crm/effective about the configuration, and crm/command about the record of a node", use)
+					t.Errorf("%s: ask crm/config/effective about the configuration, and crm/consensus/command about the record of a node", use)
 				}
 			}
 		}
@@ -58,9 +58,9 @@ func rawReads(s source) (found []string) {
 
 // spellings has words of the status section, and the files that may spell them: their one reader, and those that write them.
 var spellings = map[string][]string{
-	`"fail-count-"`:   {"crm/model/failures.go", "crm/simulate/inject.go"},
-	`"last-failure-"`: {"crm/model/failures.go", "crm/simulate/inject.go"},
-	`"in_ccm"`:        {"crm/model/presence.go", "crm/command/record.go", "crm/command/quorum.go", "crm/simulate"},
+	`"fail-count-"`:   {"crm/config/model/failures.go", "crm/planning/simulate/inject.go"},
+	`"last-failure-"`: {"crm/config/model/failures.go", "crm/planning/simulate/inject.go"},
+	`"in_ccm"`:        {"crm/config/model/presence.go", "crm/consensus/command/record.go", "crm/consensus/command/quorum.go", "crm/planning/simulate"},
 }
 
 func TestFailuresAndMembershipHaveOneReader(t *testing.T) {

@@ -39,7 +39,7 @@ func TestChecksFindViolations(t *testing.T) {
 		}
 	}
 	for pkg, want := range map[string]layer{
-		"resources": contract, "resources/executor": executor, "agents/vip": agents, "crm/cib": coreLayer,
+		"resources": contract, "resources/executor": executor, "agents/vip": agents, "crm/config/cib": coreLayer,
 		"crm/cli/tools/crmmon": shellLayer, "cmd/crm": programs, "conf": shellLayer, "crm/util": unknown, "util": unknown,
 	} {
 		if got := layerOf(pkg); got != want {

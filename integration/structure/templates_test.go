@@ -24,13 +24,13 @@ var knowTemplates = []string{"crm/control/catalog", "crm/setup/template", "integ
 // judges are the packages that draw conclusions about services. There, even a name that is an ordinary word is refused.
 var judges = []string{
 	"crm/view/health", "crm/readiness", "crm/view/sitebackup", "crm/control/drill", "crm/service/drillrunner",
-	"crm/readiness/standby",
+	"crm/service/standby",
 }
 
 // borrowed has the library's files that need a name, and cannot import the catalog. Each may have only these texts.
 var borrowed = map[string][]string{
-	"crm/options/attributes.go":  {catalog.EditionMeta, catalog.PausedMeta},
-	"agents/website/exposure.go": {"(with " + catalog.Lamp.Key() + ": " + catalog.Lamp.Command("--update") + " webroot="},
+	"crm/config/options/attributes.go": {catalog.EditionMeta, catalog.PausedMeta},
+	"agents/website/exposure.go":       {"(with " + catalog.Lamp.Key() + ": " + catalog.Lamp.Command("--update") + " webroot="},
 }
 
 func TestTemplatesKeepTheirNames(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 func TestEveryPackageHasAComment(t *testing.T) {
@@ -78,7 +78,7 @@ func TestFilesHoldOneIdea(t *testing.T) {
 func TestExitCodes(t *testing.T) {
 	all := parse(t)
 	known := slices.Collect(exit.Codes())
-	for name, value := range constants(all["crm/exit"], "Code") {
+	for name, value := range constants(all["crm/api/exit"], "Code") {
 		c := exit.Code(value)
 		if !slices.Contains(known, c) || c.String() == "" || !strings.HasPrefix(c.Name(), "CRM_EX_") {
 			t.Errorf("exit.%s (%d) has no row with name and text", name, value)

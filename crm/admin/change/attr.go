@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
 )
 
 // Attr selects an attribute of an owner, which is a resource, a node or a section of options. In the CIB, the owner

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // replace returns root with its descendant old, which is found by identity, replaced by e.

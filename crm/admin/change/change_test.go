@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
 )
 
 const doc = `<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0" have-quorum="1"><configuration>

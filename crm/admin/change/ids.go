@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // SanitizeID replaces each character that is not allowed in an XML ID with a dot.

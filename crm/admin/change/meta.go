@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/model"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 )
 
 // This file sets meta attributes, such as target-role, so that they hold for a whole group or clone.

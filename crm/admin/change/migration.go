@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 )
 
 // This file supports the migration from another cluster manager, such as Pacemaker, whose CIB is loaded into Systole.

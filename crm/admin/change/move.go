@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 )
 
 // This file creates and removes the location constraints of "move" and "ban". They are recognized by their ID prefixes.

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/isotime"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/isotime"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file validates a request to move or ban a resource against the cluster's status, and adds the location constraints.

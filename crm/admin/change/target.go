@@ -3,10 +3,10 @@ package change
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/score"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
-	"systole/crm/score"
 )
 
 // This file decides where to write an attribute. An object can have several sets of attributes (<nvpair> elements),

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/readiness/standby"
-	"systole/crm/status"
+	"systole/crm/service/standby"
 )
 
 // This file finds out whether the services of a planned move work on their new nodes.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // Await waits until the cluster is idle, and returns its CIB. The error has exit status 113 if a goal was missed, or if there are

@@ -8,8 +8,8 @@ import (
 
 	"systole/agents/drbd"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
 	"systole/crm/readiness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Goal checks that the cluster has reached the state that a command asked for. It returns a message for each deviation.

@@ -3,9 +3,9 @@ package goal
 import (
 	"slices"
 
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // primitiveState is the state of one configured primitive, across all of its clone instances. The goals of "crm -w" are

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"systole/crm/admin/source"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/readiness"
-	"systole/crm/readiness/standby"
 	"systole/crm/service/inquiry"
+	"systole/crm/service/standby"
 )
 
 // Blockers simulates a change, and has the nodes check their part in it. With intendsOutage, a service that would run nowhere is none.

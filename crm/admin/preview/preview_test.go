@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/service/inquiry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/service/inquiry"
 )
 

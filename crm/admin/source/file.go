@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/resources/plaintext"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // A program that holds the file open while a tool works on it, as pcs does, reads what the tool wrote.

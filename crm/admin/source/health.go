@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/health"
 	"systole/crm/view/verdict"
 )

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // memoryPerByte is how many bytes of memory a tool needs for each byte of XML, as measured with crm_verify.

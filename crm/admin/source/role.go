@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/acl"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/service/acl"
 )
 
 // This file applies the CIB's access control lists (ACLs) to a file or shadow, for the user in CIB_user, as the daemon

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
 	"systole/crm/service/proposal"
 )
 

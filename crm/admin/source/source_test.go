@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 )
 
 func onFile(t *testing.T) (*Source, string) {

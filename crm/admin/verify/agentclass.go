@@ -1,9 +1,9 @@
 package verify
 
 import (
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/resources"
 )
 

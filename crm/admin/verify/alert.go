@@ -5,8 +5,8 @@ import (
 	"os"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/service/alerts"
 	"systole/resources"
 )

@@ -1,8 +1,8 @@
 package verify
 
 import (
-	"systole/crm/cib"
-	"systole/crm/score"
+	"systole/crm/config/cib"
+	"systole/crm/config/score"
 )
 
 // contradictoryColocations warns of two resources that must be apart, but that other colocations or a group keep

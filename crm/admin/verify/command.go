@@ -4,8 +4,8 @@ import (
 	"errors"
 	"regexp"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // This file finds shell syntax in the commands that built-in agents run without a shell.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/options"
 	"systole/resources/plaintext"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // This file builds a graph of the order constraints, and finds cycles in it by depth-first search.

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/model"
 )
 
 // This file warns of services that would not fail over with this configuration.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // firstFinding is "" if nothing is found about failover or rules.

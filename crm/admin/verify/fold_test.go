@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestFoldHidesNothingWorse(t *testing.T) {

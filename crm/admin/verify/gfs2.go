@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/options"
 	"systole/crm/service/lockspace"
 )
 

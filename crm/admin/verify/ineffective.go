@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strconv"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // This file warns of attributes that are valid, but have no effect.

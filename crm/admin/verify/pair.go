@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/fencing"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/lease"
-	"systole/crm/model"
-	"systole/crm/options"
 )
 
 // This file checks the options of a two-node cluster (a pair), where neither node has a majority when the other fails.

@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/options"
 	"systole/crm/control/risk"
 	"systole/crm/control/sizelimit"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/options"
 	"systole/crm/view/display"
 	"systole/resources"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/rules"
+	"systole/crm/config/cib"
+	"systole/crm/config/rules"
 )
 
 // This file warns of rules that cannot be read, or can never match. They are never errors, because existing configurations

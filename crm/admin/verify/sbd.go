@@ -2,8 +2,8 @@ package verify
 
 import (
 	"systole/agents/fence/sbd"
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

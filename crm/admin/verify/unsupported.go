@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/options"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/options"
+	"systole/crm/config/redact"
 	"systole/resources"
 )
 

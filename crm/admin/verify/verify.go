@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/resources"
 )
 

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/conf"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

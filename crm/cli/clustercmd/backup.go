@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/inspect"
 	"systole/crm/service/secret"

@@ -11,8 +11,8 @@ import (
 
 	"systole/conf"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/control/drill"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
 	"systole/crm/service/drillrunner"
-	"systole/crm/status"
 	"systole/crm/view/display"
 )
 

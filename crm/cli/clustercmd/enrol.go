@@ -9,8 +9,8 @@ import (
 	"systole/conf"
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

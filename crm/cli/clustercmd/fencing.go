@@ -16,15 +16,15 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
+	"systole/crm/config/effective"
 	"systole/crm/control/controller"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/service/cluster"
 	"systole/crm/service/fencesetup"
 	"systole/crm/service/secret"
-	"systole/crm/status"
 	"systole/crm/view/display"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
-	"systole/crm/readiness/samefiles"
+	"systole/crm/service/standby/samefiles"
 	"systole/crm/view/display"
 )
 

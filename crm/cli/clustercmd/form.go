@@ -14,9 +14,9 @@ import (
 	"systole/conf"
 	"systole/conf/release"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

@@ -9,9 +9,9 @@ import (
 	"text/tabwriter"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

@@ -16,10 +16,10 @@ import (
 
 	"systole/conf/release"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
 	"systole/crm/control/forecast"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
-	"systole/crm/lease"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"
 )

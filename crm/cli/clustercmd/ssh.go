@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
+	"systole/crm/config/effective"
 	"systole/crm/control/forecast"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

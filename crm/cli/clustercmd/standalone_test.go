@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/integration/scheduler/world"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
 

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
 	"systole/crm/cli/shell"
-	record "systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
+	record "systole/crm/consensus/command"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
-	"systole/crm/options"
 )
 
 // This file warns how a new node changes failover. Two nodes (a pair) follow their own takeover rules; three use a majority.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 func TestThirdNodeEndsFailoverUnderIgnore(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // A part that a template renames or adds must still belong to its site, or health would stop warning of it.

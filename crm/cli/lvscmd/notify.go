@@ -8,8 +8,8 @@ import (
 
 	"systole/agents/ipvs/director"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/alerts"
 )
 

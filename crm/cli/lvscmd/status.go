@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"systole/agents/ipvs/control"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/lvs"
 	"systole/crm/view/display"
 )

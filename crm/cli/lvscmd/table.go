@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/cli/tools/ipvsadm"
-	"systole/crm/exit"
 )
 
 // This file has the commands for this node's IPVS table. They translate their options for the built-in ipvsadm.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/service/lvs"
 )
 

@@ -13,8 +13,8 @@ import (
 	"systole/agents"
 	"systole/agents/ocf"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
 	"systole/resources"
 	"systole/resources/plaintext"
 )

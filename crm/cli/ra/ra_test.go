@@ -6,7 +6,7 @@ import (
 
 	"systole/agents"
 	"systole/crm/admin/source"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/resources"
 )
 

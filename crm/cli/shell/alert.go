@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"systole/crm/admin/source"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/alerts"
 )
 

@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
+	"systole/crm/config/cib"
 	"systole/crm/service/alerts"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"

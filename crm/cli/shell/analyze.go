@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/inquiry"
 	"systole/crm/view/analyze"
 )

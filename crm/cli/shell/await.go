@@ -5,9 +5,9 @@ import (
 
 	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	record "systole/crm/command"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	record "systole/crm/consensus/command"
+	"systole/crm/planning/status"
 )
 
 // waits reports whether a change to src must be waited for: -w is set, and src is the running cluster.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 	"systole/resources/plaintext"
 )
 

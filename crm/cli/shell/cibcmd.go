@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // This file implements "crm cib". A shadow CIB is a private copy in a file, where changes can be tried before a commit.

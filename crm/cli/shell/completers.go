@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/options"
 	"systole/crm/control/catalog"
-	"systole/crm/options"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Completer returns the tab completions for a command's next argument, given the arguments before it. A command uses

@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"systole/crm/acl"
+	"systole/crm/admin/account"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/console/account"
-	"systole/crm/exit"
+	"systole/crm/service/acl"
 	"systole/crm/service/secret"
 )
 

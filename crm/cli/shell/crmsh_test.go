@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // crmshSession is what crmsh is asked to do; every line but the last ones is an

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // crmshAdvice says what to use instead of commands or options of crmsh (Pacemaker's shell) that crm does not have.

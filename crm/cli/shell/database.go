@@ -11,8 +11,8 @@ import (
 	"systole/agents/mysql"
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
 	"systole/crm/service/database"
 	"systole/crm/view/display"
 )

@@ -3,8 +3,8 @@ package shell
 import (
 	"context"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // Draft is a configuration change that a command makes on its own, separate from what the session is editing. The

@@ -7,7 +7,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 )
 
 // This file describes a draft's changes word by word, for a plan in which whole objects would hide them.

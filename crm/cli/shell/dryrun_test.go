@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/config/cib"
 )
 
 // --dry-run never changes anything, also before commands that cannot say what they would do.

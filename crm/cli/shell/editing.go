@@ -11,9 +11,9 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // editSession is the configuration that "crm configure" is editing. Nothing reaches the CIB before [Shell.commit].

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/pflag"
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/isotime"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

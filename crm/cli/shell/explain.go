@@ -12,12 +12,12 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/crm/service/inquiry"
-	"systole/crm/status"
-	"systole/crm/transition"
 	"systole/crm/view/explain"
 )
 

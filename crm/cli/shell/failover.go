@@ -8,9 +8,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"systole/crm/api/problem"
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
-	"systole/crm/quorum"
 	"systole/crm/view/incident"
 )
 

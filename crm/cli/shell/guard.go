@@ -9,9 +9,9 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // overrides lists the exemptions from [Shell.guard] that a change has.

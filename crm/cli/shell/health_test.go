@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/readiness"
-	"systole/crm/readiness/standby"
+	"systole/crm/service/standby"
 	"systole/crm/view/incident"
 	"systole/crm/view/verdict"
 )

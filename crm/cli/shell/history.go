@@ -8,9 +8,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 
 	"systole/crm/view/display"
 )

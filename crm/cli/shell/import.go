@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/admin/source"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/haresources"
 	"systole/crm/setup/importer/ipvsadm"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/peterh/liner"
 	"systole/crm/admin/source"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 )
 
 // interactive runs the read-eval loop on a terminal, with line editing, history and tab completion.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file keeps the node attributes that record the state of a machine when a file is loaded. A file from version

@@ -9,8 +9,8 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
 )
 
 // keepOptions is a comment line that marks a generated script (an example, a template or an import). The cluster

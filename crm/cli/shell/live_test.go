@@ -13,9 +13,9 @@ import (
 
 	"systole/agents"
 	"systole/crm/api"
+	"systole/crm/api/problem"
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
-	"systole/crm/problem"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/validate"

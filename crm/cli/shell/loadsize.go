@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // checkLoadSize refuses a text, in crm syntax or XML, that is certain to be too large for a running cluster whose CIB has the root

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestLoadSize(t *testing.T) {

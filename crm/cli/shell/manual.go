@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"systole/conf/release"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // generate implements "crm generate": it prints the manual page, its Markdown version, or a completion script.

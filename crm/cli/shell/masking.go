@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
-	"systole/crm/redact"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/redact"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

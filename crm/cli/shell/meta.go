@@ -6,9 +6,9 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // This file sets meta attributes of resources, such as target-role for "crm resource start" and "stop".

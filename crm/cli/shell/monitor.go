@@ -13,9 +13,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell/monitor"
 	"systole/crm/cli/tools/crmmon"
-	"systole/crm/exit"
 	"systole/crm/service/lvs"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/view/display"

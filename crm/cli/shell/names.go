@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // This file resolves the resource names on a command line, including tags and patterns, and builds the errors for unknown names.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // A value that a node has from an id-ref is overridden, and stays as it is for the node that owns it.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
 	"systole/crm/cli/tools"
+	"systole/crm/config/cib"
 )
 
 // This file lets commands of other packages store settings in node attributes. All functions honour --dry-run and -w.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 )
 
 // This file implements "crm options": preferences that last for one session.

@@ -7,7 +7,7 @@ import (
 
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file warns before a node is stopped or leaves the cluster, if services would stop without it.

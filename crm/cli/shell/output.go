@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"systole/crm/exit"
-	"systole/crm/redact"
+	"systole/crm/api/exit"
+	"systole/crm/config/redact"
 )
 
 // Output is how a command prints its result: as text, or as JSON with -o json. A command makes one with [Shows] or

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
 )
 
 // mute are, by level, the commands that neither change the configuration nor show anything, or whose output

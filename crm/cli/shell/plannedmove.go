@@ -10,8 +10,8 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/readiness"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/readiness"
-	"systole/crm/readiness/standby"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/rpc"
+	"systole/crm/service/standby"
 )
 
 // failingMove runs a command whose service fails on n2, after a check that has found one blocker.

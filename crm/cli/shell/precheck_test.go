@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
 	"systole/crm/readiness"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/term"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
 )
 
 // This file has the prompts with which a command asks the user for confirmation or input.

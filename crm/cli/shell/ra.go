@@ -8,8 +8,8 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/api/exit"
+	"systole/crm/config/options"
 	"systole/resources"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/apiserver"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/status"
 )
 
 // This file implements "crm resource move", "ban" and "clear", which create and remove location constraints.

@@ -18,9 +18,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
-	"systole/crm/isotime"
+	"systole/crm/config/isotime"
 	"systole/crm/service/report"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/clitext"
+	"systole/crm/config/clitext"
 )
 
 // report -f is the beginning if it is a time, and else the file.

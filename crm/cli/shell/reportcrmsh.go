@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/report"
 )
 

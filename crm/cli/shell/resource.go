@@ -12,14 +12,14 @@ import (
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools"
-	record "systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	record "systole/crm/consensus/command"
+	"systole/crm/planning/status"
 )
 
 // This file implements the "crm resource" commands that check their arguments and then run a tool such as crm_resource.

@@ -7,15 +7,15 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/crmmon"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/score"
 	"systole/crm/control/planner"
-	"systole/crm/exit"
-	"systole/crm/scheduler"
-	"systole/crm/score"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 	"systole/crm/service/inquiry"
-	"systole/crm/status"
 	"systole/crm/view/display"
 )
 

@@ -9,10 +9,10 @@ import (
 	"os/exec"
 	"strings"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/crmsimulate"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/config/clitext"
 )
 
 // This file implements "crm configure edit" and "filter", which rewrite the draft as text, and "simulate".

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 )
 
 // This file dispatches a command line, and moves between levels, which work like directories (cd, up, ls).

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 // newShell works on a file; out is what it prints.

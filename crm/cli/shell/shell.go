@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/pflag"
 	"systole/conf/release"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/config/clitext"
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )

@@ -7,10 +7,10 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
-	"systole/crm/cib"
-	record "systole/crm/command"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	record "systole/crm/consensus/command"
+	"systole/crm/planning/status"
 )
 
 // This file implements "crm node standby" and "crm node online", the two commands of a patch day.

@@ -8,8 +8,8 @@ import (
 	"systole/crm/admin/goal"
 	"systole/crm/admin/preview"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	record "systole/crm/command"
+	"systole/crm/config/cib"
+	record "systole/crm/consensus/command"
 	"systole/crm/service/inquiry"
 )
 

@@ -3,7 +3,7 @@ package shell
 import (
 	"context"
 
-	"systole/crm/clitext"
+	"systole/crm/config/clitext"
 )
 
 // This file lets a command, such as "crm site", run other crm commands in a subshell.

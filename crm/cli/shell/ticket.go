@@ -3,8 +3,8 @@ package shell
 import (
 	"context"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools"
-	"systole/crm/exit"
 )
 
 // siteTicket implements "crm site ticket" by running crm_ticket. A ticket allows one of several sites to run resources.

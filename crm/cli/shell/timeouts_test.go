@@ -12,9 +12,9 @@ import (
 
 	"systole/agents"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
 	"systole/crm/cli/ra"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/resources"
 )
 

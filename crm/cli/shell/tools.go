@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
-	"systole/crm/exit"
 )
 
 // runTool runs a Pacemaker-named tool, such as crm_resource, in this process on the shell's CIB.

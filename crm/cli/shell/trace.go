@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // This file implements "crm resource trace" and "untrace". They set the parameters trace_ra and trace_dir on the

@@ -7,9 +7,9 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // This file implements the commands manage, unmanage and maintenance, which stop and resume the management of resources.

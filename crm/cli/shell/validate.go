@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/readiness"
 	"systole/crm/service/validate"
 	"systole/crm/view/display"

@@ -14,16 +14,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/site"
 	"systole/crm/setup/template/lamp"
 	"systole/crm/setup/template/local"
-	"systole/crm/status"
 	"systole/crm/view/health"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"systole/agents/website"
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/crm/readiness"
 	"systole/crm/service/secret"
 	"systole/crm/setup/site"

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/setup/site"
 	"systole/crm/view/display"
 	"systole/crm/view/sitebackup"

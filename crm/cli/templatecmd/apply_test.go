@@ -8,7 +8,7 @@ import (
 
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
-	"systole/crm/clitext"
+	"systole/crm/config/clitext"
 	"systole/crm/setup/template/form"
 )
 

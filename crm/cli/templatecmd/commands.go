@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/clustercmd"
 	"systole/crm/cli/shell"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/builtin"
 	"systole/crm/setup/template/examples"

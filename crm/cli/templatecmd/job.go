@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/lamp"
 )

@@ -3,7 +3,7 @@ package templatecmd
 import (
 	"testing"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
 )

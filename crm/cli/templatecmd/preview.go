@@ -13,10 +13,10 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 	"systole/resources/plaintext"

@@ -14,9 +14,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/service/templatejob"
 	"systole/crm/setup/template"

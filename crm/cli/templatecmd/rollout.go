@@ -8,8 +8,8 @@ import (
 
 	"systole/crm/admin/verify"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli/clustercmd"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/service/lvs/directorstate"
 	"systole/crm/setup/template"

@@ -10,9 +10,9 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/clustercmd"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 	"systole/crm/setup/template"

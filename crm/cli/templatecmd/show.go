@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/setup/template/builtin"
 	"systole/crm/setup/template/examples"
 	"systole/crm/setup/template/form"

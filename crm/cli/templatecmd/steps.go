@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/local"

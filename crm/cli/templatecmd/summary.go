@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/setup/template"
-	"systole/crm/status"
 )
 
 // This file prints the closing messages of --apply. They report the daemon's conditions Serving (clients get answers)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/redact"
 	"systole/crm/control/catalog"
-	"systole/crm/redact"
 	"systole/crm/service/cluster"
 	"systole/crm/service/inspect"
 	"systole/crm/service/secret"

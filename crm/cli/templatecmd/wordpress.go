@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/sitecmd"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/site"
 	"systole/crm/setup/template"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
-	"systole/crm/exit"
 	"systole/crm/setup/template"
 )
 

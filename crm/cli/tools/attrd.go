@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // AttrdUpdater is the program attrd_updater, with which agents set node attributes that last until the node restarts.

@@ -10,13 +10,13 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/options"
-	"systole/crm/score"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
+	"systole/crm/config/score"
+	"systole/crm/consensus/command"
 )
 
 // attribute is a parsed call of crm_attribute.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 )
 
 // CrmMaster is the program crm_master. It runs crm_attribute on the promotion score of a resource.

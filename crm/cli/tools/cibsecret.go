@@ -12,14 +12,14 @@ import (
 	"golang.org/x/term"
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/planning/status"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
-	"systole/crm/status"
 )
 
 // Cibsecret is the program cibsecret. It stores a resource parameter in the daemon's secret store, and only a reference

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"

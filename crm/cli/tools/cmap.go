@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
 )
 
 // CorosyncCmapctl emulates corosync-cmapctl for the keys that pcs and fence_scsi use. For example, "pcs quorum unblock" reads

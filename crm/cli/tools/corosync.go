@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
-	"systole/crm/quorum"
 )
 
 // This file emulates corosync-quorumtool and corosync-cfgtool for pcs and scripts. They only print the daemon's status.

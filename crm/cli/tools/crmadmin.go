@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // Crmadmin is the program crmadmin, which prints the DC (the node that coordinates the cluster) and the state of nodes.

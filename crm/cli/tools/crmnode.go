@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/pflag"
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 	"systole/crm/service/cluster"
 )
 

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/scheduler"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 	"systole/crm/service/apiserver"
-	"systole/crm/simulate"
-	"systole/crm/status"
 )
 
 // standIn is a daemon that keeps a CIB, carries out its plan when it is asked to settle, and notes whatever else it is asked.

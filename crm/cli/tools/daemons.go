@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
 )
 
 // Pacemakerd emulates pacemakerd for agents and shells that ask for its version and features. It starts nothing.

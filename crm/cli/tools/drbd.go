@@ -14,13 +14,13 @@ import (
 
 	"systole/agents/drbd"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	entry "systole/crm/command"
+	"systole/crm/config/cib"
+	entry "systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file implements the two handlers that keep DRBD from promoting outdated data. DRBD runs drbd-fence-peer when a

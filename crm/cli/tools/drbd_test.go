@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"systole/agents/drbd"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 )
 
 // twoSides is a mirror on a, promoted, and b.

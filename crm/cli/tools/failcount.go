@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/score"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 )
 
 // CrmFailcount is the program crm_failcount, which prints and clears how often a resource has failed on a node.

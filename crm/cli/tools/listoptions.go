@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
 	"systole/resources"
 )
 

@@ -9,10 +9,10 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 )
 
 // This file resolves node names, and reads and writes transient attributes, which last until a node restarts.

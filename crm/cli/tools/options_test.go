@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/config/cib"
 	"systole/resources"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 )
 
 // program is one run of a tool, with the CIB that it works on: the live cluster's, a file or a shadow.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
 )
 
 // resourceCall holds the options of crm_resource, which [CrmResource] describes. Its commands are in the files

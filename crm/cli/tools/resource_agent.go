@@ -9,11 +9,11 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -8,10 +8,10 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/rules"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/rules"
+	"systole/crm/planning/status"
 )
 
 // This file implements crm_resource --set-property, --move, --ban, --clear, --delete, --cleanup, --refresh and --fail.

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // constraints implements crm_resource --constraints and --stack. It prints the location and colocation constraints of a

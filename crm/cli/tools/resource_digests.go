@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 )
 
 // digests implements crm_resource --digests. It prints the hashes by which the scheduler detects changed parameters: one of all

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 const shop = `primitive ip ocf:test:Toy meta target-role=Started

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

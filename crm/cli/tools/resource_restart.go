@@ -8,13 +8,13 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file implements crm_resource --wait and --restart.

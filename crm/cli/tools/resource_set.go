@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // This file sets and deletes parameters, meta attributes and utilization of resources.

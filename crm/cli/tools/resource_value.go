@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/planning/status"
 )
 
 // This file prints the values of a resource for crm_resource --get-parameter and --get-property.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // newSite is a story about a configuration in crm text, on the nodes a and b, after the cluster has started what it can.

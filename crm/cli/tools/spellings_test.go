@@ -12,11 +12,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/scheduler"
+	"systole/crm/planning/scheduler"
 	_ "systole/integration/structure/seeded"
 	"systole/resources"
 )

@@ -11,10 +11,10 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/exit"
-	"systole/crm/quorum"
+	"systole/crm/api/exit"
+	"systole/crm/config/redact"
+	"systole/crm/consensus/quorum"
 	"systole/crm/readiness"
-	"systole/crm/redact"
 )
 
 // This file implements the commands of stonith_admin that fence a node, or confirm that it is off.

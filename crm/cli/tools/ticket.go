@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/pflag"
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // ticketCall is a parsed call of crm_ticket.

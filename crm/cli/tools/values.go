@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/effective"
 )
 
 // parseDuration parses an option such as 30s, or a number of seconds. "" is 0.

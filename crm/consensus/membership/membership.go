@@ -1,7 +1,7 @@
 // Package membership reports which nodes can be reached, with their addresses and versions. It uses
 // the gossip library memberlist. What it says may be some seconds old: status shows it, and other packages
 // read addresses from it. Nothing may ever be started, stopped or fenced because of it. Which nodes
-// are lost is decided by beats (crm/lease). Only [Membership.AskVersion] returns a fresh answer.
+// are lost is decided by beats (crm/consensus/lease). Only [Membership.AskVersion] returns a fresh answer.
 //
 // A [Membership] runs memberlist's goroutines and a few of its own from Open to
 // Close. memberlist's callbacks must never wait: they only write into a queue with a limit.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 )
 

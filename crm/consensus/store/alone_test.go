@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/integration/sim/fabric"
 )
 

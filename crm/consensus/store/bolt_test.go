@@ -19,7 +19,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/integration/sim/fabric"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 )
 

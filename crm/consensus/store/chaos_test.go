@@ -13,7 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/integration/sim/fabric"
 )
 

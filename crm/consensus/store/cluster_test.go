@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 	"systole/integration/sim/fabric"
 	"systole/integration/waittest"
 )

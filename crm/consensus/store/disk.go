@@ -11,11 +11,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // disk wraps raft's log and its small store for terms and votes. It does three things:
-//   - It measures each write, so that a hanging disk is noticed (rule D2 in crm/lease/DESIGN.md).
+//   - It measures each write, so that a hanging disk is noticed (rule D2 in crm/consensus/lease/DESIGN.md).
 //   - It keeps the duration of the last writes for the timing checks (I6 and I9).
 //   - It writes a vote in one step. Raft writes the term and the candidate one after the other; after a crash
 //     between the two the old candidate would seem to have the vote of the new term.

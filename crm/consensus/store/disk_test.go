@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/integration/sim/fabric"
 )
 

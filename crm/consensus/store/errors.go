@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 var (

@@ -11,11 +11,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"systole/crm/consensus/quorum"
 	"systole/crm/consensus/transport"
-	"systole/crm/quorum"
 )
 
-// HandOver gives the leadership to another voter (rule D3 in crm/lease/DESIGN.md). The caller must have stopped giving orders.
+// HandOver gives the leadership to another voter (rule D3 in crm/consensus/lease/DESIGN.md). The caller must have stopped giving orders.
 // HandOver first withdraws this node's mark (see MarkDC), because its services will keep running under the next DC. It then ends
 // the DC lease, releases the voters from their promises not to vote for another node, and asks the voter with the longest log to
 // become leader. If it fails after the lease has ended, this node must still not give orders; the voters elect another DC.

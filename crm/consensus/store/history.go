@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // This file keeps the old versions of the configuration, for "crm configure history" and for going back to one of them.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // Six ways in which hashicorp/raft's own timers let two nodes lead at once. Each test

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file suppresses raft's redundant messages, so that an idle daemon uses little CPU time.

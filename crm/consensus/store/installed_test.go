@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 // snapshotAt is where the snapshot of these tests ends.

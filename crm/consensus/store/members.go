@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/quorum"
+	"systole/crm/consensus/quorum"
 )
 
 // This file adds, promotes, demotes and removes raft servers.

@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // ReadCIB returns the CIB of a closed store after its whole log, committed or not. It writes nothing, so it works on

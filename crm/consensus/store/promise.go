@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file keeps the length of a voter's longest promise on its disk.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // detect sets the detect-within that a node has from its next start on.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // This file writes to the replicated log and reads the CIB. An entry whose result is not known must never be reported

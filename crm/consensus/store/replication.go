@@ -8,10 +8,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
-// This file sends the leader's log to its peers, and tracks how far each peer has stored it. crm/lease uses that to find nodes
+// This file sends the leader's log to its peers, and tracks how far each peer has stored it. crm/consensus/lease uses that to find nodes
 // that answer heartbeats but cannot write.
 
 // Replication returns how well a node keeps up with the log of this node, which is the leader of the term.

@@ -1,7 +1,7 @@
 package store
 
 // rules has switches that turn off safety rules, so that a test can show what goes wrong without them. Only tests may set one.
-// Each comment describes the faulty behaviour that the switch causes. V1 to D4 name the rules in crm/lease/DESIGN.md.
+// Each comment describes the faulty behaviour that the switch causes. V1 to D4 name the rules in crm/consensus/lease/DESIGN.md.
 type rules struct {
 	noStartWait    bool // V3: a restarted voter votes at once
 	obeyTimeoutNow bool // V4: a voter obeys TimeoutNow although no leader has released it

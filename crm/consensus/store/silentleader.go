@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file speeds up elections: it prompts raft as soon as the leader's heartbeats are overdue, and staggers candidates.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // This file writes and reads snapshots of the state. A snapshot begins with the line snapshotMagic. Then comes a gzip stream with

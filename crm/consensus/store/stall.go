@@ -8,12 +8,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"systole/crm/consensus/lease"
+	"systole/crm/consensus/quorum"
 	"systole/crm/consensus/wake"
-	"systole/crm/lease"
-	"systole/crm/quorum"
 )
 
-// This file keeps the DC lease alive during a stall, in which a write to the disk hangs (rule D2 in crm/lease/DESIGN.md). A
+// This file keeps the DC lease alive during a stall, in which a write to the disk hangs (rule D2 in crm/consensus/lease/DESIGN.md). A
 // stalled leader asks the voters for test writes, and resigns only if a majority of their disks work.
 
 // keyTest is the key of test writes. Nothing reads it.

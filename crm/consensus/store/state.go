@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // machine applies the committed entries of the log to the CIB. Raft calls it from one goroutine. Everybody

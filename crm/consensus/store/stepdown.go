@@ -7,7 +7,7 @@ import (
 )
 
 // This file lets a leader that cannot do its work give up the role, and keeps it from taking the role again while another
-// voter can (rule W5 in crm/lease/DESIGN.md).
+// voter can (rule W5 in crm/consensus/lease/DESIGN.md).
 
 const (
 	// deferralFactor times lease.Timing.Patience (the no-progress timeout) is the length of a deferral: about a minute.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 )
 
 // Config says how to open a Store.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/transport"
-	"systole/crm/lease"
 )
 
 // This file opens and accepts raft's streams. Each begins with a prelude of the node that opens it: version, purpose, the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // c has b's pre-vote before b's own request arrives. With c's pre-vote, b would vote for itself too.

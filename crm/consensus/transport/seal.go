@@ -22,7 +22,7 @@ import (
 //
 // An old datagram that somebody sends again does no harm, so there is no protection against that: a lease
 // begins when the beat was sent, and nodes ignore older terms and sequence numbers
-// (crm/lease/DESIGN.md).
+// (crm/consensus/lease/DESIGN.md).
 const (
 	saltSize     = 16
 	nonceSize    = 12

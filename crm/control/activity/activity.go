@@ -3,16 +3,16 @@
 //
 // [command.History.Activity] reads what the node has recorded. This package adds what is not recorded: a resource that
 // has yet to be probed may be doing anything, unless the configuration exempts the node from that probe. The answer is
-// an upper bound, where crm/status has the belief from which the scheduler plans. The package is pure.
+// an upper bound, where crm/planning/status has the belief from which the scheduler plans. The package is pure.
 package activity
 
 import (
 	"slices"
 
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

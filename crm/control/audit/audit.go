@@ -15,8 +15,8 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/audit"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/integration/scheduler/world"
 )
 

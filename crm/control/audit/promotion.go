@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"systole/crm/control/activity"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -8,8 +8,8 @@ package catalog
 import (
 	"slices"
 
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // Service is what its owner thinks of as one thing, such as a web site with its mirror, database and address. Get all

@@ -9,11 +9,11 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/problem"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 func cluster(t *testing.T, text string) *status.Status {

@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file reads the current role of each machine in a farm: a web site of the template lamp-pair in which one active

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/planning/status"
 )
 
 // This file groups top-level resources ("parts") into services, by their template and their mandatory colocations.

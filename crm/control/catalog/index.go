@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file maps the ID of a resource to the service that it belongs to.

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file reads the top-level resources: what is in them, where they run, and where they may run.

@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/division"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file filters problems and resources by service, for commands that are asked about only some services.

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/resources"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/planning/status"
 )
 
 // This file recognises the services that a template has set up ("sites"). No release has marked their resources, so

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // This file stores the values of each site (its template's NAME=VALUE settings) in a property set of the CIB:

@@ -3,12 +3,12 @@ package controller
 import (
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/control/activity"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

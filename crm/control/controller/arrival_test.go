@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

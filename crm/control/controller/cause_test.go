@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

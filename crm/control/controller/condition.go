@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/resources"
 )
 

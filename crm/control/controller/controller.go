@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
 	"systole/crm/control/interlock"
-	"systole/crm/options"
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 )
 
 // This file has the controller's states, and Step, through which everything else is called. It must never wait, or call

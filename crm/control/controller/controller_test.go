@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

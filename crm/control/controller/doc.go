@@ -10,7 +10,7 @@
 // Invariants:
 //   - Nothing is ordered, fenced or proposed unless this node is the DC.
 //   - Nothing is planned in a new term before every node that may act has
-//     acknowledged the term, or is lost and recorded as lost in the CIB (crm/lease/DESIGN.md).
+//     acknowledged the term, or is lost and recorded as lost in the CIB (crm/consensus/lease/DESIGN.md).
 //   - A start, promotion or migration is recorded in the CIB as pending before
 //     it is ordered, so that a later DC knows where it may be running.
 //   - If a node is lost, the outcome of an action sent to it is unknown. The action

@@ -3,9 +3,9 @@ package controller
 import (
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

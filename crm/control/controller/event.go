@@ -3,11 +3,11 @@ package controller
 import (
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/quorum"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/consensus/quorum"
+	"systole/crm/planning/transition"
 )
 
 // This file has the controller's inputs. A node sends heartbeats to the DC, which answers with a lease: a short-lived

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // When a pair meets, one machine forgets its history. The scheduler would fill it with what runs on the other one.

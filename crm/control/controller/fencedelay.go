@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/transition"
 )
 
 // This file decides when a planned fencing may begin. Missing heartbeats may be the DC's own fault: it was paused, a

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/problem"
-	"systole/crm/transition"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 )
 
 // unfencing returns a DC that has ordered the unfencing of b, and the answer of the device.

@@ -3,9 +3,9 @@ package controller
 import (
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 )
 
 // Foresee predicts, for the failover forecast, what the coordinator (DC) would do about a silent node. verdict is how far the

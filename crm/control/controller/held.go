@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

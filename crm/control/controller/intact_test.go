@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 func takeAddress(s *script) {

@@ -1,8 +1,8 @@
 package controller
 
 import (
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

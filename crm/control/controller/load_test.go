@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

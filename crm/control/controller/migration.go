@@ -3,9 +3,9 @@ package controller
 import (
 	"slices"
 
-	"systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/transition"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/scheduler"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/scheduler"
 	"systole/resources"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/transition"
 )
 
 // This file tracks which nodes are ready, lost or have left, and keeps their records in the CIB in step with that.
@@ -247,7 +247,7 @@ func (c *Controller) proposing(s NodeState) bool {
 }
 
 // waitingFor lists what a new DC must wait for before its first plan: nodes that may act and have
-// neither acknowledged the term nor been recorded as lost (D4 in crm/lease/DESIGN.md).
+// neither acknowledged the term nor been recorded as lost (D4 in crm/consensus/lease/DESIGN.md).
 //
 // The DC also waits for its own first beat. Where fencing is used it waits some time for
 // nodes that were never seen, because the plan would fence them.

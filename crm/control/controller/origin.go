@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

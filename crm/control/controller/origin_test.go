@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

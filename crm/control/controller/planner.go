@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/planner"
-	"systole/crm/scheduler"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 )
 
 // This file keeps a fault of the scheduler from doing harm: an unsafe action is left out, and a panic costs one plan.

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/activity"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file records presumed stops. Some resources of a silent node are harmless once its lease has expired, such as virtual IPs

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/options"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 )
 
 // This file decides which proof the coordinator (DC) needs before it treats a lost node's resources as stopped, and starts them

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/command"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/command"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 )
 
 // This file reports the DC's decisions to people, as sentences for "crm history events".

@@ -3,8 +3,8 @@ package controller
 import (
 	"testing"
 
-	"systole/crm/command"
-	"systole/crm/lease"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 )
 
 func TestStoppedResourceIsProbedAfterAnUnseenRestart(t *testing.T) {

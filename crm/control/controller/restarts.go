@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
-	"systole/crm/model"
-	"systole/crm/transition"
+	"systole/crm/config/model"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

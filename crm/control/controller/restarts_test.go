@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/resources"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

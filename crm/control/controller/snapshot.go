@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/interlock"
-	"systole/crm/problem"
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 )
 
 // Snapshot is a copy of the controller's state, for status output and for callers that wait until the cluster is idle.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

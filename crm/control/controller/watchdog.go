@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/isotime"
-	"systole/crm/lease"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 )
 
 // This file decides when a node that gets no more leases from the coordinator (DC) has surely been reset by its own watchdog. It

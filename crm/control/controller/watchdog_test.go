@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 // withholding returns a DC that has begun to wait for the watchdog of b, which has a timeout of 5 s.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/lease"
 	"systole/resources"
 )
 

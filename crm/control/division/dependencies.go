@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // IDs is a set of primitives.

@@ -1,8 +1,8 @@
 package division
 
 import (
-	"systole/crm/lease"
-	"systole/crm/options"
+	"systole/crm/config/options"
+	"systole/crm/consensus/lease"
 )
 
 // EndPolicy returns what a node must do when its lease ends. That is no-quorum-policy, except where nobody would start the

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 )
 
 func TestRideOut(t *testing.T) {

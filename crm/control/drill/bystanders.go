@@ -3,10 +3,10 @@ package drill
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file keeps the services that a drill (a test failover) does not test where they are. Without stickiness, the scheduler

@@ -3,10 +3,10 @@ package drill
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file adds and removes the location constraints with which a drill, a test failover, moves services. A pin allows

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/catalog"
 	"systole/crm/control/pair"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 const threeNodes = `<cib admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/>

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/division"
 	"systole/crm/control/planner"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // Plan is what a drill will do. Note that a [Service] of this package is one top-level resource, such as a group, whereas a

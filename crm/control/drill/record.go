@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // This file stores the record of the current or last drill (a test failover) in a property set of the CIB.

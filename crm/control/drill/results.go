@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources/plaintext"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file has the unit that a drill (a test failover) moves, and reads from the status where each one runs.

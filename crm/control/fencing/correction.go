@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 	"systole/resources"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/effective"
-	"systole/crm/isotime"
+	"systole/crm/config/effective"
+	"systole/crm/config/isotime"
 )
 
 // Device is one stonith primitive, as some nodes run it. It travels between nodes as JSON.

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

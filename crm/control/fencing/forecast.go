@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file describes the fence devices to crm/control/forecast, from the configuration and the status alone.

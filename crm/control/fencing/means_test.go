@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/integration/scheduler/world"
 )
 

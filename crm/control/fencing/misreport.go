@@ -5,7 +5,7 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 )
 
 // This file distrusts a device that has reported a running node as off, because it may control another machine. The

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

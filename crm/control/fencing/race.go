@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
 	"systole/resources"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
 	"systole/resources"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/resources"
 )
 

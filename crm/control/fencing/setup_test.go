@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
 	"systole/resources"
 )
 
@@ -163,7 +163,7 @@ func TestAWaitForATurnCanBeEnded(t *testing.T) {
 // Each parameter in the reference changes what a device is asked, or when.
 func TestEveryParameterHasAnEffect(t *testing.T) {
 	elsewhere := map[string]string{
-		"pcmk_action_limit": "TestActionLimit", "pcmk_monitor_timeout": "crm/effective.TestStartOfADevice", "pcmk_host_argument": "agents/fence.TestInput",
+		"pcmk_action_limit": "TestActionLimit", "pcmk_monitor_timeout": "crm/config/effective.TestStartOfADevice", "pcmk_host_argument": "agents/fence.TestInput",
 		"pcmk_monitor_action": "agents/fence.TestDevicesOwnWords", "pcmk_monitor_retries": "agents/fence.TestDevicesOwnWords",
 	}
 	values := map[string]string{

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/effective"
-	"systole/crm/redact"
+	"systole/crm/config/effective"
+	"systole/crm/config/redact"
 	"systole/resources"
 )
 

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/lease"
-	"systole/crm/quorum"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file reads the cluster as it is before the loss.

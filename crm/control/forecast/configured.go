@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
 	"systole/crm/control/planner"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

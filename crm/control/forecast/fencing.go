@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"systole/crm/control/controller"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file finds out whether a node could be fenced.

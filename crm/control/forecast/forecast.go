@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // Forecast is what would happen to each running service if its node failed now.

@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 	"systole/crm/view/health"
 )
 

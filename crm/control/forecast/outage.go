@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources/plaintext"
 )
 

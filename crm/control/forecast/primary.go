@@ -1,10 +1,10 @@
 package forecast
 
 import (
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

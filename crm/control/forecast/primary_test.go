@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/control/planner"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/health"
 )
 

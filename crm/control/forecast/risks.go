@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // This file downgrades a forecast by the cluster's open problems and unfinished standby checks. For example, a service

@@ -3,7 +3,7 @@ package forecast
 import (
 	"testing"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // An effect that is added to the table of kinds does nothing until this package knows it.

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"systole/crm/command"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/catalog"
 	"systole/crm/control/division"
-	"systole/crm/lease"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file builds the forecast: it lists the services that depend on one node, and simulates the loss of each such node.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
 	"systole/resources/plaintext"
 )
 

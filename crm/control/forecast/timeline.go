@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
 	"systole/crm/control/planner"
-	"systole/crm/lease"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // This file simulates the loss of a node as a timeline of stages, such as "its lease expires" and "it is fenced". At each stage,

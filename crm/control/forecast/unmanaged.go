@@ -3,9 +3,9 @@ package forecast
 import (
 	"cmp"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/planning/status"
 )
 
 // This file finds the setting that keeps the cluster from managing a resource.

@@ -1,7 +1,7 @@
 package interlock
 
 import (
-	"systole/crm/transition"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

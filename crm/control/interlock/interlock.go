@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"systole/crm/control/division"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
+	"systole/crm/planning/transition"
 )
 
 func tiesOf(t *testing.T, text string) *Ties {

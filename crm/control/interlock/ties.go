@@ -1,10 +1,10 @@
 package interlock
 
 import (
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/division"
-	"systole/crm/effective"
-	"systole/crm/model"
 )
 
 // Ties are the relations among the primitives of one configuration. They belong to one goroutine.

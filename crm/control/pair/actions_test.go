@@ -3,7 +3,7 @@ package pair
 import (
 	"testing"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // A peer that invites becomes DC only after this machine is no longer dirty.

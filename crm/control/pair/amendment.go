@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/control/division"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
-	"systole/crm/model"
 )
 
 // This file decides which configuration changes a machine accepts while it is cut off from its peer and works on a branch,

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
 )
 
 func TestWhatABranchAmends(t *testing.T) {

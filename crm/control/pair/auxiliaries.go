@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
-	"systole/crm/effective"
-	"systole/crm/options"
 )
 
 // This file reads from the configuration which nodes form a pair, and which are its auxiliaries: nodes without data that

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file encodes beacons: Ethernet broadcasts by which two machines that have lost their cluster link report

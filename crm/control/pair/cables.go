@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 )
 
 // This file finds a weak spot in a pair's cabling for "crm health": one cable that carries both the only cluster link and a

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 )
 
 func TestExposure(t *testing.T) {

@@ -3,10 +3,10 @@ package pair
 import (
 	"time"
 
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/division"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/lease"
 )
 
 // This file decides when a machine gives its virtual IPs to a peer with better networks (rule P24). Example: one cable of

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 var onTwoNetworks = map[string]layout{

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/options"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/lease"
-	"systole/crm/model"
-	"systole/crm/options"
 	"systole/resources"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 func TestDataIsTakenAtTheDeadline(t *testing.T) {

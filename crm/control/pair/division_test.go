@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // These are the examples in the comments of division.go.

@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file turns many short outages of one machine into a failover (rule P23). The healthy machine adds them up, and sets

@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file predicts the failover after one machine dies, for crm/control/forecast. It runs the real state machine on

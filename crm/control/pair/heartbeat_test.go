@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 func FuzzDecode(f *testing.F) {
@@ -42,7 +42,7 @@ func TestHeartbeatOnTheWire(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	if _, err := lease.Decode([]byte(want)); err == nil {
-		t.Error("crm/lease reads a pulse")
+		t.Error("crm/consensus/lease reads a pulse")
 	}
 }
 

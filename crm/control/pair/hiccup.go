@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file decides how a loss of contact is reported. If it ends within the ride-out (the grace period for the peer's return)

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/division"
-	"systole/crm/effective"
 )
 
 // This file lets DRBD be promoted while the peer is gone (rule P21). DRBD's fence-peer handler must first add a constraint,

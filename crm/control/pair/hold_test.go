@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 )
 
 const (

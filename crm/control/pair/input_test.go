@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/consensus/command"
 	"systole/crm/control/planner"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 var paperTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

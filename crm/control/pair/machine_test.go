@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/resources"
 )
 

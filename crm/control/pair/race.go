@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/control/risk"
-	"systole/crm/lease"
 	"systole/resources"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/effective"
-	"systole/crm/lease"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 )
 
 func TestReachabilityWithoutAThirdHost(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/division"
-	"systole/crm/effective"
 )
 
 // This file applies the changes that a machine accepted without its peer (amendment.go) to another version of the

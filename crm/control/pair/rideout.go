@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file has a pair's timers for the option ride-out: the grace period in which a silent peer or a hanging disk may

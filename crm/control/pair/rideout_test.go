@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/division"
-	"systole/crm/effective"
-	"systole/crm/lease"
 )
 
 var fourTicks = [2]time.Duration{4 * tick, 4 * tick}

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/model"
 	"systole/resources"
 )
 

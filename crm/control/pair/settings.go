@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
 	"systole/resources"
 )
 

@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file is the model that timed_test.go explores: two whole Machines, with their networks, fence devices, log, an address and a

@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file lets a machine that serves without its peer survive a short network outage (rule P22). With

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 func TestHowLongASoloRideOutLasts(t *testing.T) {

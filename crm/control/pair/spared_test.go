@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/lease"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 )
 
 func TestTakerLeaves(t *testing.T) {

@@ -3,7 +3,7 @@ package pair
 import (
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file has the timers of a takeover without proof that the peer is off. A machine that is cut off must have stopped a

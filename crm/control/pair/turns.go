@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file is the timetable by which two machines take turns to fence each other (rule P13). Both compute the same one,

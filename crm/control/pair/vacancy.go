@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/division"
-	"systole/crm/effective"
-	"systole/crm/lease"
 )
 
 // This file lets a machine take some virtual IPs although its peer still answers for others (rule P25). Example: an

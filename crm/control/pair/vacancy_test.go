@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/effective"
-	"systole/crm/lease"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/resources"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/controller"
 )
 

@@ -9,12 +9,12 @@ import (
 
 	"pgregory.net/rapid"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/controller"
 	"systole/crm/control/planner"
-	"systole/crm/scheduler"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/transition"
 	_ "systole/integration/structure/seeded"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"systole/crm/control/audit"
-	"systole/crm/scheduler"
-	"systole/crm/scheduler/actions"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/scheduler/actions"
+	"systole/crm/planning/status"
 )
 
 // Plan is the scheduler's result, made safe.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/scheduler"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/transition"
 	"systole/integration/scheduler/world"
 )
 

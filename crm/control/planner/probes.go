@@ -3,10 +3,10 @@ package planner
 import (
 	"slices"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/division"
-	"systole/crm/effective"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

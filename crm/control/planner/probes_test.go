@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"systole/crm/scheduler"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/integration/scheduler/world"
 )
 

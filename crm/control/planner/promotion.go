@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/activity"
 	"systole/crm/control/audit"
-	"systole/crm/scheduler"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"systole/crm/control/audit"
 	"systole/crm/control/planner"
-	"systole/crm/scheduler"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/integration/scheduler/world"
 	_ "systole/integration/structure/seeded"
 	"systole/resources"

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // This file carries plans out in memory, with agents that always succeed.

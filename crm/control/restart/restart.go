@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // A mark's ID ends with markSuffix. That of the attribute set around it has setSuffix added.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 func TestMarkStopsAndLeavesNoTrace(t *testing.T) {

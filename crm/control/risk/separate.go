@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/score"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 	"systole/resources"
 	"systole/resources/servers"
 )

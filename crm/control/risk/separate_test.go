@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
 )
 
 func TestIsDatabase(t *testing.T) {

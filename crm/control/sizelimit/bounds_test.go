@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // with is a CIB with one resource that has these parameters.

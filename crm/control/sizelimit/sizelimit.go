@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/resources"
 )
 

@@ -3,7 +3,7 @@ package leaseholder
 import (
 	"context"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file lets an auxiliary (a node without a vote beside a two-node cluster) keep harmless resources running after its lease

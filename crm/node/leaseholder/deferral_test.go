@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // memoryStore keeps what was saved last.

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/crm/service/events"
 	"systole/resources/executor"
 )
 
 // Enforcer applies no-quorum-policy when this node's lease has ended: usually it stops all resources, and kills those that
-// take too long (rule N2 in crm/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its
+// take too long (rule N2 in crm/consensus/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its
 // own timer and depends on none of them. The kernel guard has silenced the addresses already.
 type Enforcer struct {
 	cfg    Config

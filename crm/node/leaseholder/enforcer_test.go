@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/resources"
 	"systole/resources/executor"
 )

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/wake"
-	"systole/crm/lease"
 	"systole/resources"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // recordingGuard remembers what it was told last.

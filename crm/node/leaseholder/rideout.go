@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 )
 
 // This file handles the ride-out: the grace period between the end of the lease and the moment at which no-quorum-policy is due.
 // Only the quick resources, such as virtual IPs, stop during it, because the DC may already move them. The permit must not become
-// valid again before they have stopped (rule R3 in crm/lease/DESIGN.md).
+// valid again before they have stopped (rule R3 in crm/consensus/lease/DESIGN.md).
 
 // lapse is an end of the lease after which the quick resources have not stopped yet. A new grant then only postpones the policy.
 type lapse struct {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
 )

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
 	"systole/crm/control/restart"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/resources/executor"
 )
 

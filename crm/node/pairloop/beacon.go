@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/config/effective"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
 )
 
 // This file sends and receives beacons: Ethernet broadcasts by which two machines without a cluster link compare their

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/model"
 )
 
 // This file manages the branch: a private, in-memory copy of the CIB on which a machine acts as DC while it has lost its peer.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/resources"
 )
 

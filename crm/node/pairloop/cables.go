@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"systole/crm/config/effective"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
 )
 
 // This file checks, while both machines are in contact, whether one cable carries both the cluster link and a virtual IP. If so,

@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/integration/sim/fabric"
 	"systole/resources"

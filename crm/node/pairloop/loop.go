@@ -15,14 +15,14 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
-	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/resources/executor"
 )

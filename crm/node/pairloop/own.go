@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
 	"systole/crm/control/controller"
 	"systole/resources"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/pair"
 )
 

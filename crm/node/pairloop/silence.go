@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/config/effective"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
 )
 
 // This file finds, while both machines are in contact, the NICs of virtual IPs on which nobody answers; see [pair.Silence].

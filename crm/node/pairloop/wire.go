@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/model"
 	"systole/resources/executor"
 )
 

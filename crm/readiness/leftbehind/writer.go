@@ -1,7 +1,7 @@
 // Package leftbehind decides which files a service has written, and so which of its data a failover would leave behind. The
 // kernel does not record who wrote a file, so a [Writer] infers that from owners, times and the unit's configuration.
 //
-// It does no I/O: crm/readiness/datasearch reads the machine. It only advises, and nothing may start or stop because of
+// It does no I/O: crm/service/standby/datasearch reads the machine. It only advises, and nothing may start or stop because of
 // it. See DESIGN.md.
 package leftbehind
 

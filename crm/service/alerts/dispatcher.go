@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Call is one delivery: an event and the target that is to receive it.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/agents/ipvs/director"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // listener takes calls slowly and writes them down.

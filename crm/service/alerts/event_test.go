@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/fencing"
 )
 

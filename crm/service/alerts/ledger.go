@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // This file is the record of what each recipient has received, and its comparison with the open problems. It is pure.

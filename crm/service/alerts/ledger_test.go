@@ -19,8 +19,8 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"systole/crm/cib"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 	"systole/crm/service/alerts/alerttest"
 	"systole/crm/service/previous"
 )

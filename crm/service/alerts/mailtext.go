@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/incident"
 )
 

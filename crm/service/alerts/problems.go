@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
 	"systole/crm/view/incident"
 	"systole/crm/view/lists"
 )

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/incident"
 )
 

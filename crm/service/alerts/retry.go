@@ -8,8 +8,8 @@ import (
 	"maps"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
 )
 
 // This file retries failed deliveries of events, and reports a failing alert as a problem, because nobody would notice it otherwise.

@@ -12,7 +12,7 @@ import (
 	"github.com/gosnmp/gosnmp"
 	"golang.org/x/sys/unix"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 const (

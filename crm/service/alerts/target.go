@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
-	"systole/crm/isotime"
-	"systole/crm/options"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
+	"systole/crm/config/isotime"
+	"systole/crm/config/options"
 )
 
 // DefaultTimeout and DefaultFormat apply to an alert without timeout or timestamp-format (Pacemaker Explained, "Alert Meta-Attributes").

@@ -15,7 +15,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 )
 
 func validWebhook(t Target) error {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestRetryAfterIsRead(t *testing.T) {

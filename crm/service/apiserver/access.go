@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
 )
 
 // This file finds out who sends a request, and whether they may.

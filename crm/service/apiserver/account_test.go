@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // A person who signs in to the console has the rights that the access lists give to the name. Without

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/service/lvs/directorstate"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"systole/agents/ipvs/control"
-	"systole/crm/acl"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
+	"systole/crm/service/acl"
 	"systole/crm/service/lvs/directorstate"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"systole/crm/acl"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/service/acl"
 )
 
 // This file shows users only the events about things that the access lists (ACLs) let them read.

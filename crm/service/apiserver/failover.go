@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"systole/crm/acl"
 	"systole/crm/control/forecast"
+	"systole/crm/service/acl"
 	"systole/crm/view/verdict"
 )
 

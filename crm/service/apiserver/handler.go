@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/acl"
 	"systole/crm/api"
+	"systole/crm/service/acl"
 	"systole/crm/service/rpc"
 )
 

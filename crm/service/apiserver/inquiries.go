@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/acl"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
+	"systole/crm/service/acl"
 	"systole/crm/service/inquiry"
-	"systole/crm/status"
 )
 
 // This file answers a restricted user's questions from the whole CIB, and masks the answers.

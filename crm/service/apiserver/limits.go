@@ -9,16 +9,16 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/acl"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
+	"systole/crm/service/acl"
 	"systole/crm/service/proposal"
 	"systole/resources"
 )
 
-// This file applies the access lists (ACLs, crm/acl) to every request and answer of the API.
+// This file applies the access lists (ACLs, crm/service/acl) to every request and answer of the API.
 
 // aclBackend is a Backend that lets each user see and change only what the access lists allow. Every answer to a user must
 // pass through it. A request that another node forwards was checked on that node.
@@ -46,7 +46,7 @@ func (l aclBackend) viewOf(ctx context.Context, c *cib.CIB) (*acl.Sight, error) 
 	return s, denied(err)
 }
 
-// denied turns an error of crm/acl into one of the API.
+// denied turns an error of crm/service/acl into one of the API.
 func denied(err error) error {
 	if err == nil {
 		return nil

@@ -18,9 +18,9 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/service/lvs/directorstate"
 )
 

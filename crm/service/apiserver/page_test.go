@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/service/proposal"
 	"systole/crm/service/rpc"
 )

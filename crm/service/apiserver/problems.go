@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/acl"
-	"systole/crm/cib"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
-	"systole/crm/redact"
-	"systole/crm/status"
+	"systole/crm/planning/status"
+	"systole/crm/service/acl"
 )
 
 // This file serves the list of problems.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 )
 
 type withProblems struct {

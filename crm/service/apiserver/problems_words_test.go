@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/acl"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/problem"
-	"systole/crm/redact"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/redact"
+	"systole/crm/service/acl"
 )
 
 func TestProblemHidesTheUnitOfAHiddenResource(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 )
 
 // This file creates and restores backups. A backup holds the CIB, the events, and, encrypted with a passphrase, the secrets and

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // InitOptions are the arguments of [Init].

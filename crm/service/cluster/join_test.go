@@ -14,8 +14,8 @@ import (
 
 	"systole/conf/release"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 )
 
 func TestThreeNodesForm(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 )
 
 // This file watches the links: the network paths from this node to each address of another node. It reports broken links, and

@@ -9,9 +9,9 @@ import (
 
 	"systole/conf/release"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
-	"systole/crm/exit"
 	"systole/crm/service/rpc"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 )
 
 func TestBackupAndRestore(t *testing.T) {

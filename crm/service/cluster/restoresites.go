@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 )
 

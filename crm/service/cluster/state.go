@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/transport"
 )
 

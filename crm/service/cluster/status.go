@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/consensus/quorum"
 	"systole/crm/consensus/transport"
-	"systole/crm/quorum"
 )
 
 // keyLife is the age at which the status asks for a new cluster key, because the gossip protocol's cipher limits a key's use.

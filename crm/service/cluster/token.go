@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/transport"
-	"systole/crm/exit"
 )
 
 // A token is typed or pasted by a person, so it carries its own check sum:

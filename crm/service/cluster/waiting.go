@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 // This file explains, in the status and as a problem, why the cluster does not admit this node.

@@ -15,10 +15,10 @@ import (
 	"systole/agents/controld"
 	"systole/agents/controld/kernel"
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
-	"systole/crm/options"
 	"systole/crm/service/lockspace"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"systole/agents/controld/kernel"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/service/lockspace"
 	"systole/crm/service/rpc"
 )

@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"systole/agents/controld/kernel"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/options"
 	"systole/crm/service/lockspace"
 )
 

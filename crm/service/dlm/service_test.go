@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // Only fencing that ends a node's boot lets GFS2 be mounted, and proves that a node is off.

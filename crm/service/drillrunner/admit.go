@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/problem"
-	"systole/crm/readiness/standby"
-	"systole/crm/status"
+	"systole/crm/planning/status"
+	"systole/crm/service/standby"
 )
 
 // This file decides whether the cluster is ready for a drill (a failover test), and makes the drill's plan.

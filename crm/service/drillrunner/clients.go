@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"systole/agents/client"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/status"
 	"systole/resources/servers"
 )
 

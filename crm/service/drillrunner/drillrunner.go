@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
-	"systole/crm/readiness/standby"
+	"systole/crm/planning/status"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/proposal"
-	"systole/crm/status"
+	"systole/crm/service/standby"
 )
 
 // Conductor runs the drills that are requested on this node, and cleans up abandoned ones. All exported fields are required.

@@ -12,9 +12,9 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
 	"systole/crm/service/lvs/directorstate"
-	"systole/crm/status"
 )
 
 // This file checks that all web machines of a farm (a load-balanced site) serve after a move. Its virtual IP alone

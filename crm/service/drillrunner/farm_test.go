@@ -9,7 +9,7 @@ import (
 	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog/farmtest"
 	"systole/crm/control/drill"
 	"systole/crm/service/apiserver"

@@ -14,15 +14,15 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
 	"systole/crm/control/fencing"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/problem"
+	"systole/crm/planning/status"
 	"systole/crm/service/rpc"
-	"systole/crm/status"
 )
 
 // This file has the steps of "crm cluster drill --fence": it evacuates a node, resets it with its fence device, verifies that it

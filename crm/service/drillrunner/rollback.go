@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/drill"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

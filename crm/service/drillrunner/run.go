@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // run is the state of one drill. It records the drill's start in the CIB, runs the steps of the plan, and records the outcome.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 	"systole/crm/control/drill"
-	"systole/crm/problem"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/status"
 )
 
 // This file has the steps of a drill that move services to their standby ("away") or back ("home"), and check them there.

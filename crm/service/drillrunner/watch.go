@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 )
 
 func TestAnnouncementIsReadableByRelease100(t *testing.T) {

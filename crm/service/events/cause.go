@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // maxCauseChanges is how many changes [Cause] names. The event of the change itself names more.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/redact"
+	"systole/crm/consensus/command"
 )
 
 // This file describes the difference between two configurations in words. It never quotes a resource's parameters.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 // CleanupStep is the client name of the log entries of one cleanup, of which there is one per resource and node. They

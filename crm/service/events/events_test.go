@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 var at = time.Date(2026, 3, 9, 3, 0, 0, 0, time.UTC)

@@ -3,8 +3,8 @@ package events
 import (
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/resources"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"systole/crm/api"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Limits of the journal. They cover weeks of a healthy cluster, and some hours of one in which something fails all the time.

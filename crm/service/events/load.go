@@ -2,8 +2,8 @@ package events
 
 import (
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 )
 
 // This file loads the stored events on first use, so that a restarted daemon does not delay its first heartbeat.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/health"
 )
 

@@ -3,9 +3,9 @@ package events
 import (
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 )
 
 // This file describes everyday changes by what the user asked for, instead of how the CIB stores them.

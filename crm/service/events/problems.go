@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 )
 
 // This file records as events that a problem (an item of "crm health") has opened or ended, even while the log accepts no writes.

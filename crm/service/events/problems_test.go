@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // What a node notes without quorum survives its restart, and is one event on all nodes after it was handed in.

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/service/alerts"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 )
 
 func TestActsHaveTheirPersons(t *testing.T) {

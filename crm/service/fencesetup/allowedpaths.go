@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"systole/conf"
-	"systole/crm/effective"
+	"systole/crm/config/effective"
 )
 
 // This file restricts remote reads and writes to the files that a fencing setup needs. It never trusts a request's path.

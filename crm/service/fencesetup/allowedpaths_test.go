@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"systole/conf"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/service/rpc"
 	"systole/crm/service/rpc/rpctest"
 )

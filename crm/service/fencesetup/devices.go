@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/clitext"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 	"systole/crm/control/fencing"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/inspect"
 	"systole/crm/service/secret"

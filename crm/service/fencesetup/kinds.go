@@ -6,7 +6,7 @@ import (
 	"context"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/resources"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file plans the fencing policy of DRBD resources ("mirrors"). With fencing, the peer may take over at any moment, so a node

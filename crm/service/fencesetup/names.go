@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file finds each node among the virtual machines of a hypervisor. Only an exact name matches: a guess could fence the wrong one.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
-	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // This file lists the machines of Proxmox through its API, because "list" of fence_pve 4.12 crashes on IDs that are JSON numbers.

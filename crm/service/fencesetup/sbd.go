@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"systole/agents/fence/sbd"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/isotime"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
-	"systole/crm/exit"
-	"systole/crm/isotime"
 	"systole/resources"
 )
 

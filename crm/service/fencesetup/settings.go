@@ -8,8 +8,8 @@ import (
 	"sync"
 	"unicode"
 
-	"systole/crm/exit"
-	"systole/crm/redact"
+	"systole/crm/api/exit"
+	"systole/crm/config/redact"
 	"systole/resources/plaintext"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 )

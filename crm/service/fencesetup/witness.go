@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"systole/conf"
-	"systole/crm/command"
+	"systole/crm/api/exit"
+	"systole/crm/config/options"
+	"systole/crm/consensus/command"
 	"systole/crm/control/fencing"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
-	"systole/crm/options"
 )
 
 // This file plans the fencing kind "witness", which needs no fence device. A third voter gives the cluster a majority, and a

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/planner"
-	"systole/crm/model"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/status"
 )
 
 // This file has the questions about a change.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/crm/status"
 	"systole/crm/view/explain"
 )
 

@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/simulate"
+	"systole/crm/planning/simulate"
 	"systole/crm/view/explain"
 )
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync"
 
+	"systole/crm/api/exit"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/fencing"
-	"systole/crm/effective"
-	"systole/crm/exit"
-	"systole/crm/quorum"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/analyze"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // Case is the cluster that a question is about.

@@ -26,8 +26,8 @@ import (
 	"systole/agents/process"
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
-	"systole/crm/readiness/datasearch"
 	"systole/crm/service/rpc"
+	"systole/crm/service/standby/datasearch"
 )
 
 const (

@@ -3,8 +3,8 @@ package inspect
 import (
 	"context"
 
-	"systole/crm/readiness/datasearch"
 	"systole/crm/readiness/leftbehind"
+	"systole/crm/service/standby/datasearch"
 )
 
 // This file finds the files that the units in [Questions.Services] write outside of [Questions.Dirs]. Such data is not on

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

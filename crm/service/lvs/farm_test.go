@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog/farmtest"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -3,7 +3,7 @@ package lvs
 import (
 	"slices"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // DirectorNodes returns the online nodes that run a director, active or standby.

@@ -13,8 +13,8 @@ import (
 
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver"
-	"systole/crm/cib"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // site is a CIB with a node for each story; web nodes ran the real server rs.

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"systole/crm/admin/goldentest"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/forecast"
 	"systole/crm/view/verdict"
 )

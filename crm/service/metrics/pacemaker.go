@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/model"
-	"systole/crm/redact"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/config/redact"
+	"systole/crm/config/score"
+	"systole/crm/planning/status"
 )
 
 // These metrics have the names, labels and values of ha_cluster_exporter's pacemaker collector.

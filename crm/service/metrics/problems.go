@@ -3,8 +3,8 @@ package metrics
 import (
 	"slices"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
 	"systole/crm/view/verdict"
 )
 

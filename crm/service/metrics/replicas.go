@@ -1,7 +1,7 @@
 package metrics
 
 import (
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"systole/crm/consensus/quorum"
 	"systole/crm/control/pair"
-	"systole/crm/quorum"
 )
 
 // These metrics have the names of ha_cluster_exporter's corosync collector. Their values come from Raft: each voter has one vote.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/consensus/wake"
-	"systole/crm/problem"
 	"systole/crm/readiness"
 	"systole/crm/view/display"
 	"systole/resources"

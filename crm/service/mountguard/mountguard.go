@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"systole/agents/systemd"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/readiness"
 	"systole/resources"
 	"systole/resources/executor"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/agents/systemd"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/resources"
 	"systole/resources/executor"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // ErrUnknownRequest means that a node still runs release 1.4.0, which lacks a request.

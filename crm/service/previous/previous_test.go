@@ -4,7 +4,7 @@ import (
 	"maps"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestMarksAreWrittenOnceForEachRun(t *testing.T) {

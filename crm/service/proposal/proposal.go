@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // MaxOperations bounds the operations of a proposal: two for each resource of the largest configuration.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 )
 
 // TestOperation: an operation comes out of the API as it went in, and on the wire it has the words of the first release.

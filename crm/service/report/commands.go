@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"systole/agents/check"
-	"systole/crm/cib"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
 )
 
 // This file masks what administrators write freely into a configuration: the arguments of commands, descriptions and comments.

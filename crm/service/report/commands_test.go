@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestWhatIsShownOfAParameter(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/redact"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
+	"systole/crm/planning/status"
 )
 
 // redactor removes secrets, arguments and descriptions from the CIBs and texts of a report.

@@ -2,7 +2,7 @@
 //
 // Each node packs its own data ([Local]), and relays the archives of other nodes ([Server]). [Write] merges them, and adds a
 // table of contents that also lists what is missing. Only one file is in memory at a time. Keys and certificates are never
-// read, and secret values (crm/redact), the arguments of commands and descriptions are removed from all files.
+// read, and secret values (crm/config/redact), the arguments of commands and descriptions are removed from all files.
 package report
 
 import (
@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/redact"
+	"systole/crm/config/cib"
+	"systole/crm/config/redact"
 	"systole/crm/service/apiserver"
 )
 

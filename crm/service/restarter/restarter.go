@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/restart"
-	"systole/crm/exit"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/proposal"
 )

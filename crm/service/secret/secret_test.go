@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/service/cluster"
 	"systole/crm/service/rpc/rpctest"
 	"systole/resources"

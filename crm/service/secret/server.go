@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/command"
+	"systole/crm/consensus/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/cluster"
 	"systole/crm/service/rpc"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"

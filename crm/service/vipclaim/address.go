@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/resources"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/resources"
 	"systole/resources/executor"
 )

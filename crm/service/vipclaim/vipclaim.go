@@ -16,9 +16,9 @@ import (
 
 	"systole/agents/script"
 	"systole/agents/vip"
+	"systole/crm/api/problem"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/risk"
-	"systole/crm/problem"
 	"systole/resources"
 	"systole/resources/executor"
 )

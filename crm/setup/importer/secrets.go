@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 )
 
 // This file keeps passwords out of the report. People paste reports into mails and tickets.

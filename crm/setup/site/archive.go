@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/inspect"
 )
 

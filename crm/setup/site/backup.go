@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template/datastep"
 )
 

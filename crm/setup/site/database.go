@@ -17,7 +17,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file creates, dumps and loads the site's database. An imported dump is loaded as the site's own database user, never

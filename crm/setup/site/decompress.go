@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file decompresses a dump as hosting panels deliver it: zip, xz, zstd or bzip2. gzip is left until the dump is loaded.

@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/nofollow"
 	"systole/agents/website"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file refuses a site of which this web server would publish files that its old server kept private.

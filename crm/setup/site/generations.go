@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/view/sitebackup"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template/lamp"
 )
 

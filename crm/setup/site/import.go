@@ -16,7 +16,7 @@ import (
 
 	"systole/agents/nofollow"
 	"systole/agents/website"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/secret"
 )
 

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/secret"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template/form"
 )
 

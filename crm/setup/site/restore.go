@@ -16,7 +16,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/agents/nofollow"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file restores a backup. Its dumps are loaded as root and unchanged, because their views and triggers may belong to any account,

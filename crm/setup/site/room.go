@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file ends work that is about to fill a file system.

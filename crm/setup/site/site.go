@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/website"
+	"systole/crm/api/exit"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/setup/template/lamp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file verifies a change by requesting the site's front page, before a command reports success.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/catalog"
 	"systole/crm/control/pair"
 	"systole/crm/setup/template/merge"

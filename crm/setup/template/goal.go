@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/exit"
-	"systole/crm/redact"
+	"systole/crm/api/exit"
+	"systole/crm/config/redact"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/form"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file computes the plan for --apply, by comparing what a site needs with what the machines have. A machine that

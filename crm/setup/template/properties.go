@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // This file carries a change of values, such as after-crash or tiebreaker, into the cluster's properties. Unlike the

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/setup/template/datastep"
 )
 

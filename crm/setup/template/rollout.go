@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 )
 
 // This file plans one command for all machines of a site: which of them get a job, and in which order.

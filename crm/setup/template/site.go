@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/form"
 )

@@ -7,8 +7,8 @@ import (
 
 	"systole/agents/check"
 	agent "systole/agents/vip"
+	"systole/crm/config/redact"
 	"systole/crm/control/catalog"
-	"systole/crm/redact"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/form"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/options"
+	"systole/crm/config/options"
 	"systole/crm/setup/template/form"
 )
 

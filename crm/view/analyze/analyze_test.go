@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file computes the baseline: the placement of the whole cluster after some nodes (or none) are lost. The cluster is divided

@@ -5,12 +5,12 @@ import (
 	"math"
 	"slices"
 
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file repeats the scheduler's choice between nodes by load and utilization, so that a cached [decisionTree] can be walked
-// without the scheduler. It must choose exactly as crm/scheduler/placement does. Nodes appear as slots: anonymous node numbers,
+// without the scheduler. It must choose exactly as crm/planning/scheduler/placement does. Nodes appear as slots: anonymous node numbers,
 // which let similar sets of resources (parts) share one tree.
 
 // capacities holds the utilization capacity of all nodes, and the placement strategy.

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/planning/status"
 )
 
 // This file shortens long groups to save scheduler time. A group's members run on one node, and when one stops, all later ones

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/rules"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/rules"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // This file divides the CIB (the cluster's configuration and status, in XML) into parts: sets of resources with no constraint

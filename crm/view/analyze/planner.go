@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Planner predicts the outcomes of scenarios. Where it can, it schedules each part (an independent set of resources) on

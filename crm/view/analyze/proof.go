@@ -3,9 +3,9 @@ package analyze
 import (
 	"slices"
 
+	"systole/crm/config/model"
 	"systole/crm/control/forecast"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file handles node losses after which the survivors have no proof that the node is off, for example because no fence device

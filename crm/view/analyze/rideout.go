@@ -3,10 +3,10 @@ package analyze
 import (
 	"strings"
 
+	"systole/crm/config/effective"
+	"systole/crm/consensus/lease"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
-	"systole/crm/effective"
-	"systole/crm/lease"
 )
 
 // This file reports the ride-out: how long the cluster waits for an unresponsive node to return before it fails over. Quick

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func TestReportNamesTheRideOut(t *testing.T) {

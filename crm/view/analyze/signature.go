@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // This file finds the parts (independent sets of resources) that the scheduler treats alike, so that only one of them has to be

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/rules"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/rules"
+	"systole/crm/planning/status"
 )
 
 // divider groups top-level resources into parts that can be scheduled independently. Two resources join one part if a constraint

@@ -3,9 +3,9 @@ package analyze
 import (
 	"slices"
 
-	"systole/crm/scheduler"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file lets similar parts (independent sets of resources) share scheduler runs. Example: a virtual IP that loses its node

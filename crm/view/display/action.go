@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strconv"
 
-	"systole/crm/cib"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 )
 
 // ActionText returns an action's line in crm_simulate's section "Executing Cluster Transition".

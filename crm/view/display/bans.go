@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/planning/status"
 )
 
 // ban is a location constraint in force that keeps a resource, or its promoted role, off a node.

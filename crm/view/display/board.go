@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/isotime"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/planning/status"
 	"systole/integration/scheduler/cases"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

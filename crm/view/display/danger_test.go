@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 )
 
 func TestDangerNamesServices(t *testing.T) {

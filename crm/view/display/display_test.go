@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"systole/crm/cib"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // view reads a CIB under testdata, changed by pairs of old and new text.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // wantsNode reports whether a node passes the filter --node, which is a node's name or a tag.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -3,8 +3,8 @@ package display
 import (
 	"strconv"
 
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 // Lag is how far a database replica is behind its primary. The agent's monitor publishes it in the node attribute RESOURCE-lag.

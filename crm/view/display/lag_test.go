@@ -3,8 +3,8 @@ package display
 import (
 	"testing"
 
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 )
 
 func TestOnlyReplicasHaveALag(t *testing.T) {

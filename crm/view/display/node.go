@@ -3,8 +3,8 @@ package display
 import (
 	"strings"
 
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/score"
+	"systole/crm/planning/status"
 )
 
 // This file renders the section "Node List" of crm_mon.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/model"
-	"systole/crm/redact"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/config/redact"
+	"systole/crm/planning/status"
 )
 
 // Text writes the view as crm_mon does on a terminal.

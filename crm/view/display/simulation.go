@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/scheduler"
-	"systole/crm/score"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/score"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // Simulation is the output of crm_simulate: the state before, the injected events, the scores, the plan, its execution,

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file renders the section "Cluster Summary" of crm_mon, and the warnings below it.

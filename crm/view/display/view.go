@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // Dialect is the Pacemaker version whose output is reproduced.

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 	"systole/crm/control/catalog"
 	"systole/crm/control/planner"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/scheduler/placement"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // reporter turns the reasons that one scheduler run has recorded into the sentences of an [Answer]. This file has the methods

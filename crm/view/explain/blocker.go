@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/config/model"
+	"systole/crm/config/score"
 	"systole/crm/control/catalog"
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 	ocf "systole/resources"
 	"systole/resources/plaintext"
 )

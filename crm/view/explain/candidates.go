@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/config/score"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // This file lists single changes that might start or move a resource. They are guesses: search.go simulates each, and drops those

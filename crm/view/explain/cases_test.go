@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 	"systole/integration/scheduler/cases"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // This file traces a planned change back to its root cause: "because of db, which is affected by fs: fs has failed".

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
 )
 
 // edit is a change to a copy of the CIB that has the same effect as one crm command. The functions in this file build

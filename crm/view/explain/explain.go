@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 	"systole/crm/control/planner"
-	"systole/crm/exit"
-	"systole/crm/problem"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // DefaultTries is the most changed CIBs that a search simulates. If a scheduler run takes 0.1 s, an answer takes seconds.

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
-	"systole/crm/cib"
-	"systole/crm/exit"
-	"systole/crm/model"
-	"systole/crm/problem"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/api/exit"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // TestAnswers holds whole answers against testdata, and carries every suggestion

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 )
 
 // Fencing is a node that must be fenced, or confirmed to be off, before the resource can proceed.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // Finding is a problem or pending change that affects one or more resources, with its causes.

@@ -3,9 +3,9 @@ package explain
 import (
 	"slices"
 
-	"systole/crm/scheduler"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/scheduler/placement"
+	"systole/crm/planning/status"
 )
 
 // This file traces a resource that does not run back to the resource with the root cause, for crm/view/health.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
 	"systole/crm/control/planner"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // This file finds the suggestions of an answer: it simulates each candidate edit, and keeps the first that reaches a goal.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/planner"
-	"systole/crm/simulate"
-	"systole/crm/transition"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/transition"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/command"
-	"systole/crm/model"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 	"systole/resources"
 )

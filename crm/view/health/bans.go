@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/planning/status"
 )
 
 // This file works out which failures ban a resource from a node, and when the ban ends.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 func TestSharedCable(t *testing.T) {

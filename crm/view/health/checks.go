@@ -3,10 +3,10 @@ package health
 import (
 	"slices"
 
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // This file finds the problems of a node that is cut off: it has no quorum, or has lost its peer in a two-node cluster (a pair).

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/command"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

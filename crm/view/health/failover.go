@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 )
 

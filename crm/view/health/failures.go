@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 	"systole/resources"
 )

@@ -2,7 +2,7 @@
 // the API, for events and for alerts, and the shell calls it for a CIB in a file.
 //
 // It does no I/O. One fault is one problem: what does not run because of another problem is listed among that problem's resources.
-// It never claims that a resource runs, or is stopped, on a node about which nothing is known. See crm/problem/DESIGN.md.
+// It never claims that a resource runs, or is stopped, on a node about which nothing is known. See crm/api/problem/DESIGN.md.
 //
 // A pair is a cluster with two voting machines. An auxiliary is a further node, which has no vote. The DC is the leader.
 package health
@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/activity"
 	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )

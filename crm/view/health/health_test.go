@@ -10,16 +10,16 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/simulate"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/problem"
-	"systole/crm/score"
-	"systole/crm/status"
+	"systole/crm/api/problem"
+	"systole/crm/config/score"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

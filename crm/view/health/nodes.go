@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file reports the nodes that are offline, and those that must be fenced but have not been yet.

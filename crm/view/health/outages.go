@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 	"systole/crm/view/explain"
 )
 

@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"systole/crm/model"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
+	"systole/crm/config/model"
 )
 
 // This file reports temporary settings that an administrator may forget to undo: maintenance, moves and bans.

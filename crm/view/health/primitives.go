@@ -3,10 +3,10 @@ package health
 import (
 	"slices"
 
-	"systole/crm/command"
-	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/status"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
+	"systole/crm/consensus/command"
+	"systole/crm/planning/status"
 	"systole/crm/view/lists"
 )
 

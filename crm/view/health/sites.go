@@ -3,9 +3,9 @@ package health
 import (
 	"slices"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/sitebackup"
 )
 

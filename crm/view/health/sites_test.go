@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 func TestRestoredServiceNamesItsTemplate(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file describes which services run where, for headlines and mails.

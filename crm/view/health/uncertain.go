@@ -3,12 +3,12 @@ package health
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/api/problem"
+	"systole/crm/config/cib"
 	"systole/crm/control/activity"
 	"systole/crm/control/controller"
 	"systole/crm/control/planner"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 )
 
 // This file reports problems that arise because an instance may be running or promoted on a node whose state is

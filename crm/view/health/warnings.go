@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/api/problem"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/resources"
 )
 

@@ -1,7 +1,7 @@
 // Package incident groups problems for people: one incident for each affected service, with one opening and one closing
 // mail. Programs get the plain list of problems instead.
 //
-// It does no I/O. See crm/problem/DESIGN.md.
+// It does no I/O. See crm/api/problem/DESIGN.md.
 package incident
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/resources/plaintext"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/lists"
 )
 

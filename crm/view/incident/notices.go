@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/lists"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 func hour(h int) time.Time { return time.Date(2026, 3, 1, h, 0, 0, 0, time.UTC) }

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/api/problem"
 	"systole/crm/control/forecast"
-	"systole/crm/problem"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/health"
 	"systole/crm/view/incident"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"

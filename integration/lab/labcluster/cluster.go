@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/lease"
-	"systole/crm/options"
+	"systole/crm/config/options"
+	"systole/crm/consensus/lease"
 	"systole/integration/lab"
 )
 

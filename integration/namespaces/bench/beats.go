@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"
 )

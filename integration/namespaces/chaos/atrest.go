@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/integration/atrest"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"

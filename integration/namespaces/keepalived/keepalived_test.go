@@ -17,7 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"systole/crm/lease"
+	"systole/crm/consensus/lease"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"
 )

@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
+	"systole/crm/api/exit"
 	"systole/crm/consensus/store"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/waittest"
 )

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"testing"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // The generated clusters must have a valid configuration and a place for every resource. A steady cluster must have

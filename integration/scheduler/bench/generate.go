@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // State is the state of the cluster that the scheduler gets.

@@ -22,8 +22,8 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/scheduler"
+	"systole/crm/config/cib"
+	"systole/crm/planning/scheduler"
 )
 
 // now is the time for which the schedulers plan; it must be the same for both.

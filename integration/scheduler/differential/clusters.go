@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/integration/scheduler/world"
 )
 

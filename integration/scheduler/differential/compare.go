@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"systole/crm/control/audit"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // A view is one way to look at what a program has decided. Each is finer than the one before it.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"systole/crm/control/audit"
-	"systole/crm/scheduler"
+	"systole/crm/planning/scheduler"
 	"systole/integration/scheduler/world"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // elements are those with one of some tags, at any depth.

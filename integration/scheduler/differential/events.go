@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/simulate"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
 )
 
 // events are what can happen to a cluster, the common ones more than once. One that does not fit the cluster changes nothing.

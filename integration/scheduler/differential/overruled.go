@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/model"
-	"systole/crm/scheduler"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/model"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/status"
 )
 
 // A dispute is a situation in which Pacemaker 3.0.0 contradicts its manual, or the decisions of the later release that Systole follows.

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"systole/crm/cib"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 )
 
 // removable are the elements that a reduction tries to do without, those that take most with them first.

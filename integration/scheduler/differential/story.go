@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/planner"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/transition"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/transition"
 	"systole/resources"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // Outputs has the output of the two runs for one case.

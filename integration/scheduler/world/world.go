@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/planning/status"
 )
 
 // Now is the moment at which a world is looked at; its history is a little older.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/display"
 )
 

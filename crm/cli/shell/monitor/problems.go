@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/incident"
 )
 

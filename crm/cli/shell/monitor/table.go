@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clipperhouse/displaywidth"
-	"systole/crm/problem"
+	"systole/crm/api/problem"
 	"systole/crm/view/display"
 )
 

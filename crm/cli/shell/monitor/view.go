@@ -10,8 +10,8 @@ import (
 	"github.com/clipperhouse/displaywidth"
 
 	"systole/crm/api"
+	"systole/crm/api/problem"
 	"systole/crm/control/pair"
-	"systole/crm/problem"
 	"systole/crm/view/display"
 	"systole/crm/view/verdict"
 )

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/acl"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
+	"systole/crm/service/acl"
 	"systole/crm/view/display"
 )
 

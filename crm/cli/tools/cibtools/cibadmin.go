@@ -13,10 +13,10 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/options"
 )
 
 // admin holds the options of cibadmin, which [Cibadmin] describes.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/config/cib"
 )
 
 const base = `<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="5" num_updates="7" admin_epoch="1">

@@ -3,9 +3,9 @@ package cibtools
 import (
 	"github.com/spf13/pflag"
 
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 )
 
 // differ holds the options of crm_diff.

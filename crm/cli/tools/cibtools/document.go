@@ -8,8 +8,8 @@ import (
 	"io"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
 	"systole/crm/cli/tools/cmdline"
+	"systole/crm/config/cib"
 )
 
 // document is an XML input of a tool: a text from the command line, a file, or standard input.

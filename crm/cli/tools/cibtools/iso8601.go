@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/isotime"
+	"systole/crm/config/isotime"
 )
 
 // timeFormat holds the options that select how a time is printed.

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/isotime"
-	"systole/crm/rules"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/config/rules"
 )
 
 // CrmRule is the program crm_rule, which checks whether a date-based rule is in effect at a given time.

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 )
 
 // shadow holds the options of crm_shadow.

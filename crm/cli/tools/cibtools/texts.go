@@ -1,6 +1,6 @@
 package cibtools
 
-import "systole/crm/exit"
+import "systole/crm/api/exit"
 
 // crmsh, pcs, agents and users' scripts parse these messages, so they must not change. All other messages may.
 const (

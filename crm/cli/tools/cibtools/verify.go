@@ -8,10 +8,10 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
+	"systole/crm/config/cib"
 )
 
 // CrmVerify is the program crm_verify, which checks a configuration, and exits with status 78 on errors. -V prints the

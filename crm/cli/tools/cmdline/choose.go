@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // This file picks the command from a command line, and filters the options. An option that does not apply is ignored

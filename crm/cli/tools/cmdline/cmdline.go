@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/conf/release"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
-	"systole/crm/options"
+	"systole/crm/config/options"
 )
 
 // Tool declares a tool. A list of options in a string holds their long names, separated by spaces.

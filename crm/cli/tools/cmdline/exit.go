@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/view/display"
 )
 

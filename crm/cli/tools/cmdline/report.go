@@ -4,7 +4,7 @@ import (
 	"io"
 	"strconv"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // Report collects the elements of a tool's XML output.

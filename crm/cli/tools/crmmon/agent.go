@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"systole/crm/command"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/consensus/command"
 	"systole/crm/view/display"
 )
 

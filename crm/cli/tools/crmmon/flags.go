@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/config/effective"
 	"systole/crm/view/display"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/google/go-cmp/cmp"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
-	"systole/crm/status"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

@@ -13,13 +13,13 @@ import (
 
 	"systole/crm/admin/source"
 	"systole/crm/api"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
+	"systole/crm/config/options"
 	"systole/crm/control/drill"
 	"systole/crm/control/pair"
-	"systole/crm/exit"
-	"systole/crm/options"
-	"systole/crm/status"
+	"systole/crm/planning/status"
 	"systole/crm/view/display"
 )
 

@@ -3,7 +3,7 @@ package crmmon
 import (
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/view/display"
 )
 

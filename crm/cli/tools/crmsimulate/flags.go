@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/simulate"
+	"systole/crm/planning/simulate"
 )
 
 // request is the parsed command line of crm_simulate. The help texts in [parse] describe the fields.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
-	"systole/crm/scheduler"
+	"systole/crm/config/cib"
+	"systole/crm/planning/scheduler"
 )
 
 // runProfile implements --profile: it runs the scheduler on every XML file in a directory, and prints the times.

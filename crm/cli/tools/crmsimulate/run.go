@@ -16,15 +16,15 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/tools/cmdline"
-	"systole/crm/exit"
-	"systole/crm/isotime"
-	"systole/crm/scheduler"
-	"systole/crm/simulate"
-	"systole/crm/status"
-	"systole/crm/transition"
+	"systole/crm/config/cib"
+	"systole/crm/config/isotime"
+	"systole/crm/planning/scheduler"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/crm/view/display"
 )
 

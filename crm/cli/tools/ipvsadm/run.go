@@ -14,8 +14,8 @@ import (
 
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
+	"systole/crm/api/exit"
 	"systole/crm/cli"
-	"systole/crm/exit"
 	"systole/resources/plaintext"
 )
 

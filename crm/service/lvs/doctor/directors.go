@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/planning/status"
 	"systole/crm/service/lvs"
-	"systole/crm/status"
 )
 
 // Directors returns the nodes on which the CIB shows an active director. If there are none, it returns the online nodes

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"systole/agents/entrance"
+	"systole/crm/planning/status"
 	"systole/crm/service/lvs"
 	"systole/crm/service/rpc"
-	"systole/crm/status"
 )
 
 var orderRoute = rpc.Route[entrance.Order, struct{}]{Path: rpc.Prefix + "lvs/visitors", Limit: maxMessage}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"systole/agents/entrance"
+	"systole/crm/planning/status"
 	"systole/crm/service/rpc/rpctest"
-	"systole/crm/status"
 	"systole/integration/scheduler/world"
 )
 

@@ -3,7 +3,7 @@ package haresources
 import (
 	"fmt"
 
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/stonith"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/score"
+	"systole/crm/config/score"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/ldirectord"
 )

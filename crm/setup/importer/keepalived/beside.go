@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/agents/vrrp"
-	"systole/crm/redact"
+	"systole/crm/config/redact"
 	"systole/crm/setup/importer"
 	"systole/resources"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
-	"systole/crm/model"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/config/model"
 	"systole/crm/setup/importer"
 )
 

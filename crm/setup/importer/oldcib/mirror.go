@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 )
 
 // This file replaces Heartbeat's script drbddisk, whose start made a DRBD device primary, with a promotable clone. A resource

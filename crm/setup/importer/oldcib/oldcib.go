@@ -14,9 +14,9 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/verify"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/haresources"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/importertest"
 	"systole/crm/setup/importer/oldcib"

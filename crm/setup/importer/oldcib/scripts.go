@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
 	"systole/crm/setup/importer/haresources"
 	"systole/resources"
 )

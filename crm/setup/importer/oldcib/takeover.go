@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
-	"systole/crm/effective"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/haresources"
 )

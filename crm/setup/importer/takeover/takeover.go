@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"systole/crm/admin/change"
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
 )
 
 // Of returns the prediction for conf as lines to print. nodes are added to those in conf; placeholders make up at least two.

@@ -5,9 +5,9 @@ package builtin
 import (
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/lamp"
 	"systole/crm/setup/template/lvs"

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/examples"

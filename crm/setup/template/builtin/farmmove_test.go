@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/planner"
+	"systole/crm/planning/simulate"
+	"systole/crm/planning/status"
+	"systole/crm/planning/transition"
 	"systole/crm/service/lvs"
 	"systole/crm/setup/template/frozen"
-	"systole/crm/simulate"
-	"systole/crm/status"
-	"systole/crm/transition"
 	cases "systole/integration/scheduler/world"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"systole/crm/control/catalog"
+	"systole/crm/planning/status"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/lamp"
-	"systole/crm/status"
 )
 
 // This file runs a machine's job in a story. As in crm template, it plans again, and takes only its own steps.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/options"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/options"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"

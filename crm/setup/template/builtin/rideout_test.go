@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/config/cib"
+	"systole/crm/config/effective"
+	"systole/crm/consensus/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
 	"systole/crm/control/risk"
-	"systole/crm/effective"
 	"systole/resources"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 	"github.com/cockroachdb/datadriven"
 
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 )
 
 // TestStories plays the files in testdata/stories. They hold the configuration, the files and the steps of all variants.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"systole/conf/examples"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 )

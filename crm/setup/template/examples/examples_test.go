@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/clitext"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
+	"systole/crm/config/clitext"
 	"systole/crm/setup/template/form"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 )
 
 // Fill sets each variable's field from its answer or its default, and returns the text to save. It reports all errors.

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/resources/plaintext"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 )

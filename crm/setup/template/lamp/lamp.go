@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"systole/agents/substitute"
+	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"

@@ -9,9 +9,9 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/admin/change"
-	"systole/crm/cib"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/lvs/directorstate"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/crm/cib"
+	"systole/crm/config/cib"
 )
 
 // sections are the parts of a configuration that are merged.

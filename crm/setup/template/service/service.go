@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
-	"systole/crm/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 )

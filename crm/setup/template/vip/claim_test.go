@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/clitext"
+	"systole/crm/config/clitext"
 )
 
 // Whatever is accepted reaches the configuration as one parameter, unchanged.

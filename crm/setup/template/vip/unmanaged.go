@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"systole/agents/check"
-	"systole/crm/exit"
+	"systole/crm/api/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 )

@@ -13,16 +13,16 @@ import (
 	"systole/crm/admin/goal"
 	"systole/crm/admin/precheck"
 	"systole/crm/admin/source"
-	"systole/crm/cib"
-	"systole/crm/clitext"
+	"systole/crm/api/exit"
+	"systole/crm/config/cib"
+	"systole/crm/config/clitext"
+	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/effective"
-	"systole/crm/exit"
+	"systole/crm/planning/status"
 	"systole/crm/readiness"
 	"systole/crm/service/inquiry"
 	"systole/crm/service/secret"
 	"systole/crm/setup/template/datastep"
-	"systole/crm/status"
 )
 
 // Host returns this machine, as a member of the cluster that src reaches.

@@ -1,0 +1,141 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/readiness"
+	"systole/crm/service/standby/usage"
+)
+
+// This file compares a server's files and programs with those on its active node, by means of crm/service/standby/usage.
+
+const usageTimeout = 20 * time.Second
+
+type usageReply struct {
+	usage.Usage
+	err error
+}
+
+// open returns the server of a resource as it is installed on this machine.
+func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
+	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
+	if i < 0 {
+		return usage.Server{Machine: in.machine}, nil // it may not run on this node, and so uses nothing
+	}
+	return in.machine.Open(ctx, in.workloads()[i])
+}
+
+func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, error) {
+	s, err := c.newInspector().open(ctx, resource)
+	if err != nil || !s.Runs {
+		return usage.Usage{}, err
+	}
+	return s.Usage(ctx)
+}
+
+// localAndActive returns the local server, and what the same server uses on the active node. The active node is asked once per
+// round.
+func (in *inspector) localAndActive(ctx context.Context, task readiness.Task) (usage.Server, usage.Usage, error) {
+	in.watchdog.limitToFileReads()
+	there, known := in.usages[task.Resource]
+	if !known {
+		there.Usage, there.err = usageRoute.Ask(ctx, in.Peers, task.Peer, task.Resource)
+		in.usages[task.Resource] = there
+	}
+	here, err := in.open(ctx, task.Resource)
+	return here, there.Usage, errors.Join(there.err, err)
+}
+
+// unmetUsage lists what the server uses on its active node, and this node lacks.
+func (in *inspector) unmetUsage(ctx context.Context, task readiness.Task) ([]string, error) {
+	if !task.ComparesUsage() {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	here, there, err := in.localAndActive(ctx, task)
+	if err != nil {
+		return nil, err
+	}
+	return here.Lacks(ctx, task.Peer, there)
+}
+
+func (in *inspector) versionDifference(ctx context.Context, task readiness.Task) (usage.Skew, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	here, there, err := in.localAndActive(ctx, task)
+	if err != nil {
+		return usage.Skew{}, err
+	}
+	return here.Skew(ctx, task.Peer, there)
+}
+
+func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
+	skew, err := in.versionDifference(ctx, task)
+	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
+	switch {
+	case err != nil:
+		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
+	case skew.MayBeNewer && in.cluster.OwnsData(task.Resource):
+		return f.With(readiness.Faulty, detail+". "+readiness.OneWayNote)
+	case detail != "":
+		return f.With(readiness.Faulty, detail)
+	}
+	return f.With(readiness.Passed, "")
+}
+
+// Upgrading describes how the package versions of two nodes differ, or returns "". It asks both, as either may be the standby.
+func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	route := skewRoute.Local(c.cfg.Node, c.packageSkew)
+	forward, _ := route.Ask(ctx, c.cfg.Peers, to, from) // the Versions check reports any error
+	backward, _ := route.Ask(ctx, c.cfg.Peers, from, to)
+	return cmp.Or(forward, backward)
+}
+
+// packageSkew describes the first difference between the packages of this node and of the node active; "" if there is none.
+func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
+	in := c.newInspector()
+	for _, task := range in.tasks {
+		if task.Check != readiness.Versions || task.Peer != active {
+			continue
+		}
+		if skew, err := in.versionDifference(ctx, task); err != nil || skew.Packages != "" {
+			return skew.Packages, err
+		}
+	}
+	return "", nil
+}
+
+// Files returns the patterns of the configuration files, certificates and keys of some resources. It implements samefiles.Services.
+func (c *Checker) Files(ctx context.Context, resources []string) ([]string, error) {
+	return c.pathsOf(ctx, resources, usage.Server.Files)
+}
+
+// DocumentRoots implements samefiles.Services.
+func (c *Checker) DocumentRoots(ctx context.Context, resources []string) ([]string, error) {
+	return c.pathsOf(ctx, resources, usage.Server.DocumentRoots)
+}
+
+func (c *Checker) pathsOf(ctx context.Context, resources []string, read func(usage.Server, context.Context) ([]string, error)) (all []string, _ error) {
+	in := c.newInspector()
+	for _, id := range resources {
+		s, err := in.open(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		paths, err := read(s, ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, paths...)
+	}
+	return all, nil
+}

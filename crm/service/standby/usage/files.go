@@ -1,0 +1,147 @@
+package usage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"systole/crm/readiness"
+	"systole/crm/service/standby/samefiles"
+	"systole/crm/view/lists"
+	"systole/resources/servers"
+)
+
+// This file finds a server's configuration files, and the paths that they refer to.
+
+// unreadPackageFiles are the configuration files of a package that its server does not read.
+var unreadPackageFiles = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
+
+// perMachine are the files of which each machine has its own.
+var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
+
+// Files returns patterns for the files that must be identical on all nodes: those of the unit, and the certificates and keys that
+// the configuration names.
+func (s Server) Files(ctx context.Context) ([]string, error) {
+	c, err := s.configuration(ctx)
+	secrets := lists.Filter(c.paths, func(path string) bool { return s.isCertificateOrKey(path) && !readiness.Covers(perMachine, path) })
+	return lists.SortedSet(slices.Concat(c.unitFiles, slices.DeleteFunc(withTargets(secrets), isInvalidPattern))), err
+}
+
+// withTargets adds where the symbolic links among some paths lead.
+func withTargets(paths []string) (all []string) {
+	for _, path := range paths {
+		all = append(all, path)
+		if _, err := os.Readlink(path); err == nil {
+			all = append(all, samefiles.Resolve(path))
+		}
+	}
+	return all
+}
+
+// unitFiles returns patterns for the files that the unit reads at its start and, for a server that Systole does not know, the
+// configuration files of its package.
+func (s Server) unitFiles(ctx context.Context) ([]string, error) {
+	candidates := slices.Clone(s.unit.Settings)
+	for _, path := range s.unit.Commands {
+		if !isOutput(path) && s.readText(path) != nil {
+			candidates = append(candidates, path)
+		}
+	}
+	if s.Server.Title == "" && (isPackagePath(s.unit.File) || s.unit.Script != "") {
+		packaged := cmp.Or(s.unit.Script, s.unit.File)
+		packages, err := s.Cache.packages.Of(ctx, packaged)
+		if err != nil {
+			return nil, err
+		}
+		candidates = append(candidates, packages[packaged].Config...)
+	}
+	patterns := withTargets(slices.DeleteFunc(candidates, func(path string) bool { return !s.isPrerequisite(path) || isPackagePath(path) }))
+	return slices.DeleteFunc(lists.SortedSet(patterns), func(path string) bool {
+		unread := readiness.Covers(unreadPackageFiles, path) && path != s.unit.Script
+		return isInvalidPattern(path) || isPackagePath(path) || unread || readiness.Covers(perMachine, path)
+	}), nil
+}
+
+// Reads returns patterns for all files that the server loads: its configuration, and the files which the configuration names.
+func (s Server) Reads(ctx context.Context) ([]string, error) {
+	c, err := s.configuration(ctx)
+	files := c.unitFiles
+	for _, path := range c.paths {
+		if info := s.statPrerequisite(path); s.isMissing(path) || info != nil && !info.IsDir() {
+			files = append(files, path, samefiles.Resolve(path))
+		}
+	}
+	return append(files, s.Config...), err
+}
+
+// Settings returns the unit's files that are read only at a start, so that a reload does not apply changes to them.
+func (s Server) Settings() []string { return s.unit.Settings }
+
+func isInvalidPattern(path string) bool {
+	_, err := readiness.ParsePattern(path)
+	return err != nil
+}
+
+// isPackagePath reports whether a file is in a place that belongs to the packages.
+func isPackagePath(path string) bool {
+	return readiness.Within(path, "/usr", "/bin", "/sbin", "/lib") && !readiness.Within(path, "/usr/local")
+}
+
+// readText returns the contents of a small text file, and nil for anything else.
+func (s Server) readText(path string) []byte {
+	if !s.isPrerequisite(path) {
+		return nil
+	}
+	return samefiles.ReadText(samefiles.Resolve(path))
+}
+
+// configuration is what a server's unit and configuration files say.
+type configuration struct {
+	unitFiles []string
+	paths     []string // the absolute paths that they name
+	sites     []Site
+	edited    time.Time // when they, or a certificate in them, last changed
+}
+
+func (s Server) configuration(ctx context.Context) (c configuration, err error) {
+	if c.unitFiles, err = s.unitFiles(ctx); err != nil {
+		return c, err
+	}
+	config := slices.DeleteFunc(slices.Concat(s.Config, c.unitFiles), func(path string) bool { return isInvalidPattern(path) || readiness.Within(path, "/etc/systemd") })
+	scope := samefiles.Scope{Patterns: config, Except: s.Except}
+	for _, dir := range s.MountPoints {
+		scope.MountPoints = append(scope.MountPoints, samefiles.Resolve(dir))
+	}
+	paths := slices.Concat(s.unit.Commands, s.unit.Places)
+	for _, text := range samefiles.ReadConfiguration(ctx, scope) {
+		if text.Unused {
+			continue
+		}
+		c.edited = later(c.edited, text.Modified)
+		if s.Server.Kind == servers.Web {
+			c.sites = append(c.sites, ParseSites(string(text.Contents))...)
+		}
+		if bytes.HasPrefix(text.Contents, []byte("#!")) { // skip scripts, which may create the paths that they name
+			continue
+		}
+		for _, word := range samefiles.Words(text.Contents) {
+			if filepath.IsAbs(word) {
+				paths = append(paths, filepath.Clean(word))
+			}
+		}
+	}
+	for _, dir := range lists.SortedSet(paths) {
+		paths = append(paths, s.certificatesIn(dir)...)
+	}
+	c.paths = lists.SortedSet(paths)
+	for _, path := range c.paths {
+		if info := s.statPrerequisite(path); info != nil && s.certificate(path) != nil {
+			c.edited = later(c.edited, info.ModTime())
+		}
+	}
+	return c, ctx.Err()
+}
