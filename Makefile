@@ -262,7 +262,7 @@ lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nod
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	$(if $(filter systemd,$(RUN)),routing=$(call root,bookworm,routing.packages); patroni=$(call root,bookworm,patroni.packages); office=$(call root,bookworm,office.packages); servers=$(call root,bookworm,servers.packages);) \
 	$(if $(WITH_SYSTEMD),root=$(call root,$(DEBIAN),packages); services=$(call root,bookworm,service.packages);) \
-	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh);) \
+	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/support/process; clients=$$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh);) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$(integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages));) \
 	$(if $(filter lvs pair,$(or $(RUN),lvs)),kernel=$$(integration/lab/build-kernel);) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
@@ -348,7 +348,7 @@ bench-growth: build demo-tool ## clusters of several sizes with more and more re
 	@bin/systole-demo growth $(if $(NODES),--nodes $(NODES)) $(if $(RESOURCES),--resources $(RESOURCES)) $(if $(D),--detect-within $(D))
 
 bench-checks: ## lag and processor time of checking 1000 real servers each second on one core (TIME=60s)
-	go test -run '^$$' -bench Second -benchtime $(patsubst %s,%,$(TIME))x ./agents/check/runner
+	go test -run '^$$' -bench Second -benchtime $(patsubst %s,%,$(TIME))x ./agents/support/check/runner
 
 bench-scheduler: build ## processor time and memory of scheduling, beside Debian's crm_simulate (ROWS=all REPS=3)
 	@install -D -m 755 bin/systole-tools build/bench/crm_simulate # as users have it: what a linker has just written starts more slowly

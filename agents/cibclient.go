@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/agents/mysql"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

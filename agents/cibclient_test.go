@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"systole/agents/ocf"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

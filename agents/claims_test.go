@@ -3,7 +3,7 @@ package agents
 import (
 	"testing"
 
-	"systole/agents/substitute"
+	"systole/agents/support/substitute"
 )
 
 // The commands read it to distinguish the active machine of a farm from the others.

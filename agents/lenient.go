@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"maps"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

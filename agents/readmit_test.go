@@ -12,7 +12,7 @@ import (
 	"systole/agents/internal/links"
 	"systole/agents/internal/nstest"
 	"systole/agents/ocf"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

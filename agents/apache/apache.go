@@ -28,8 +28,8 @@ import (
 	"systole/agents/internal/retry"
 	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

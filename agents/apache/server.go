@@ -16,7 +16,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/web"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/agents/internal/proc"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file makes sure that no fence-peer handler outlives a demotion. DRBD 8.4 lets a resource be taken down while a

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

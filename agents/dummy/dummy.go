@@ -18,7 +18,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"systole/agents/fence/sbd"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

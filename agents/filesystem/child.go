@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 )
 
 // This file runs all system calls that touch a file system or a device. They can hang while a server or a cable is

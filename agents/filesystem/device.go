@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 type device struct {

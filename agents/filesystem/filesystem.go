@@ -22,7 +22,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

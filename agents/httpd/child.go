@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file is the small web server of the agent httpd. It runs in a process of its own: the agent starts this program

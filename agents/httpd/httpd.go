@@ -25,8 +25,8 @@ import (
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

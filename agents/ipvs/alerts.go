@@ -11,7 +11,7 @@ import (
 
 	"systole/agents/internal/retry"
 	"systole/agents/ipvs/director"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"systole/agents/ipvs/director"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // A planned end is notified where the configuration asks for it, and the process does

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 )
 
 // reconcile reads the kernel's state, decides, and changes what differs. An error becomes the status's Problem, and the

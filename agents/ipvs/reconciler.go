@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/runner"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
+	"systole/agents/support/check/runner"
 )
 
 // kernelTable is the part of kernel.Handle that the reconciler uses. Tests replace it.

@@ -15,14 +15,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
-	"systole/agents/check/runner"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
+	"systole/agents/support/check/runner"
 )
 
 // fakeKernel is a table in memory that refuses what the kernel refuses.

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"os"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 	"systole/resources/plaintext"
 )
 

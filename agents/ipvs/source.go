@@ -10,10 +10,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/ipvs/config"
-	"systole/agents/netquery"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
+	"systole/agents/support/netquery"
 )
 
 // This file keeps health checks from using a virtual IP as their source address. With direct routing, the real server (backend)

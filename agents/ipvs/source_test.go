@@ -10,11 +10,11 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/internal/nstest"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/director"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
 )
 
 // The virtual IP shares a longer prefix with the server than the director's own address does, so the kernel prefers it.

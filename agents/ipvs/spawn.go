@@ -16,7 +16,7 @@ import (
 	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file finds, starts and kills a director's process for the agent's operations. It never changes the kernel's table.

@@ -12,7 +12,7 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/table"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file maintains the SNAT rules of forward=fullnat for the reconciler. It must never touch the firewall of a

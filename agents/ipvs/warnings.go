@@ -8,10 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"systole/agents/check"
 	"systole/agents/internal/ocferr"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/support/check"
 	"systole/resources"
 	"systole/resources/plaintext"
 )

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/internal/ocferr"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/support/check"
 	"systole/resources"
 )
 

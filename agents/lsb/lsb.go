@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -10,7 +10,7 @@ import (
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/role"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -15,7 +15,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file starts, finds and stops the daemons of nfs-utils. The kernel has one NFS server per network namespace, so a

@@ -8,7 +8,7 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/proc"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // export is one line of etab, the table of current exports that rpc.mountd(8) reads: a directory exported to one client.

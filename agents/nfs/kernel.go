@@ -16,7 +16,7 @@ import (
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

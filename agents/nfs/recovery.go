@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // recoveryMounted reports whether the recovery directory, which keeps the clients' state on shared storage, is bind-mounted on

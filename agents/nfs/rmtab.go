@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file backs up rmtab, rpc.mountd's list of NFS 3 mounts, which has lines CLIENT:PATH:COUNT. The lines for an

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // ChildName is the value of SYSTOLE_CHILD with which agents.RunChild runs [Child].

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // rpcbindSocket is where rpcbind listens.

@@ -25,7 +25,7 @@ import (
 	"systole/agents/internal/proc"
 	"systole/agents/internal/routinecheck"
 	"systole/agents/internal/web"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"syscall"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/addrs"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file adds and removes the virtual IP on a real server's lo or tunnel device.

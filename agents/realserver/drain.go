@@ -9,7 +9,7 @@ import (
 
 	"systole/agents/internal/drain"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -23,7 +23,7 @@ import (
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

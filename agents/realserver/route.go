@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/addrs"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file routes replies back through a NAT director. If ports are configured, policy rules send the replies from

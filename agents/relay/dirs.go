@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file creates the directories for a relay's Unix sockets, and removes them at its stop. Otherwise a server that later runs

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // endpoint is the path of a Unix socket, or ADDRESS:PORT.

@@ -20,7 +20,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"sync"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
 	"systole/resources"
 )
 

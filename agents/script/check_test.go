@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/resources"
 )
 

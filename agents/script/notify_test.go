@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/integration/waittest"
 	"systole/resources"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

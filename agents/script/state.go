@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/agents/netquery/silence"
+	"systole/agents/support/netquery/silence"
 	"systole/resources"
 )
 

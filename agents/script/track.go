@@ -19,8 +19,8 @@ import (
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
-	"systole/agents/netquery/silence"
-	"systole/agents/nofollow"
+	"systole/agents/support/netquery/silence"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

@@ -9,11 +9,11 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
 	"systole/resources"
 )
 

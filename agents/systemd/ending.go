@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file asks the journal why a unit is down, and when it ran. systemd itself forgets a unit as soon as it is inactive.

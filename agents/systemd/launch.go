@@ -8,7 +8,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file reads how systemd would start a service (systemd.service(5), systemd.exec(5)).

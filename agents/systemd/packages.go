@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file detects whether a package manager is running. It tests its locks, and never takes one.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources/servers"
 )
 

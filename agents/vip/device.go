@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/links"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file finds the device of a virtual IP, and adds the address to it.

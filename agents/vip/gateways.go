@@ -9,7 +9,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file tests whether this machine's default routes lead anywhere.

@@ -14,7 +14,7 @@ import (
 
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file lets a node of a two-node cluster test its own connection to the network of a virtual IP.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"systole/agents/internal/links"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file lets a node of a two-node cluster ask the network who has an address, whichever agent manages it.

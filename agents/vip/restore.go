@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -14,7 +14,7 @@ import (
 	"systole/agents/internal/drain"
 	"systole/agents/internal/halfopen"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file covers the time from the removal of an address until its next owner serves it. It runs in the background, and neither

@@ -24,7 +24,7 @@ import (
 	"systole/agents/internal/drain"
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
-	"systole/agents/netquery/silence"
+	"systole/agents/support/netquery/silence"
 	"systole/resources"
 )
 

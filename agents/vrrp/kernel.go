@@ -10,10 +10,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/guard"
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
-	"systole/agents/netquery"
+	"systole/agents/support/guard"
+	"systole/agents/support/netquery"
 )
 
 // This file reads the state of the VRRP device and the virtual IPs. It removes and announces addresses, and never adds one.

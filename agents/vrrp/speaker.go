@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/guard"
+	"systole/agents/support/guard"
 )
 
 // This file is the speaker: the process that runs VRRP, by feeding the state machine in router.go. It never waits for

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

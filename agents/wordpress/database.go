@@ -14,7 +14,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/integration/waittest"
 	"systole/resources"
 )

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/crm/consensus/transport"
 )
 

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"sync"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/api"
 	"systole/crm/consensus/command"
 	"systole/crm/console"

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/guard"
-	"systole/agents/process"
+	"systole/agents/support/guard"
+	"systole/agents/support/process"
 	"systole/conf"
 	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/guard/ruleset"
+	"systole/agents/support/guard/ruleset"
 	"systole/crm/api/problem"
 )
 

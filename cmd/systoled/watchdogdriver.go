@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file loads a watchdog driver that the boot has skipped. Ubuntu blacklists these drivers. systemd-modules-load obeys

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"systole/agents"
-	"systole/agents/check"
 	"systole/agents/ipvs/config"
+	"systole/agents/support/check"
 	"systole/conf"
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
@@ -164,7 +164,7 @@ func checksPage() string {
 		strings.ReplaceAll(checkEffects, "~", "`")
 }
 
-// checkEffects is what TestPoliteToRealServers in agents/check/probe measures. A tilde stands for a backquote.
+// checkEffects is what TestPoliteToRealServers in agents/support/check/probe measures. A tilde stands for a backquote.
 const checkEffects = `
 ## What the server notices
 

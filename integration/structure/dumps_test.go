@@ -17,7 +17,7 @@ var mayDump = map[string]string{
 	"agents/internal/links/links.go":     "a socket filter withholds the changes of other routes",
 	"agents/realserver/route.go":         "the kernel cannot filter rules",
 	"agents/realserver/survey/survey.go": "crm lvs doctor describes the whole machine",
-	"agents/guard":                       "when a daemon starts or has died; and a release reads the neighbours, which the kernel cannot filter by state",
+	"agents/support/guard":               "when a daemon starts or has died; and a release reads the neighbours, which the kernel cannot filter by state",
 	"agents/internal/hangcheck":          "only while a server does not answer",
 	"crm/service/inspect":                "a template is offered the machine's networks",
 	"crm/cli":                            "a command for people",
@@ -34,7 +34,7 @@ func TestOnlyFewReadTheWholeNetworkState(t *testing.T) {
 			}
 			for n := range ast.Preorder(s.file) {
 				if name := qualifiedName(n); !excused && dumpingCall.MatchString(name) {
-					t.Errorf("%s: the cost of %s grows with the host: use agents/netquery", s.position(n), name)
+					t.Errorf("%s: the cost of %s grows with the host: use agents/support/netquery", s.position(n), name)
 				}
 			}
 		}

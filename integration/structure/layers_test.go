@@ -135,7 +135,7 @@ func TestGroupsImportOnlyLowerGroups(t *testing.T) {
 
 // Agents must not import each other, except some packages that are made for sharing. Only the registry imports all agents.
 func TestAgentsKeepApart(t *testing.T) {
-	shared := []string{"agents/process", "agents/nofollow", "agents/guard", "agents/internal", "agents/check", "agents/netquery"}
+	shared := []string{"agents/support/process", "agents/support/nofollow", "agents/support/guard", "agents/internal", "agents/support/check", "agents/support/netquery"}
 	all := parse(t)
 	for _, pkg := range all.packages() {
 		if !under(pkg, "agents") || pkg == "agents" {

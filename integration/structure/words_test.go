@@ -177,9 +177,9 @@ func TestPropertyTestsAreSeeded(t *testing.T) {
 // order to kill them may sleep.
 func TestTestsDoNotSleep(t *testing.T) {
 	excused := map[string]string{
-		"agents/process/process_test.go":    "its children sleep until they are killed",
-		"agents/systemd/answer_test.go":     "its server is slow on purpose",
-		"agents/check/probe/debian_test.go": "it paces its checks, and only a pause shows that a real server logs nothing",
+		"agents/support/process/process_test.go":    "its children sleep until they are killed",
+		"agents/systemd/answer_test.go":             "its server is slow on purpose",
+		"agents/support/check/probe/debian_test.go": "it paces its checks, and only a pause shows that a real server logs nothing",
 	}
 	err := filepath.WalkDir(root, func(name string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(name, "_test.go") {

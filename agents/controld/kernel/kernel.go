@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file reads and writes one disk.

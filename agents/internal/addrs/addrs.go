@@ -8,7 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // Family returns the netlink family of an address.

@@ -16,8 +16,8 @@ import (
 	"strings"
 
 	"systole/agents/internal/proc"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/proc"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // Processes returns a function that lists the master and its workers. The master is found at the first call.

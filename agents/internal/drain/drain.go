@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/google/nftables"
 
 	"systole/agents/internal/nstest"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 const ms = time.Millisecond

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/nlsock"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file drops new connections with an nftables table. It encodes the messages itself, because google/nftables

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 type socketID = netquery.SocketID

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // Process is one living process (a zombie is not).

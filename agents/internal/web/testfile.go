@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 	"systole/resources"
 )
 

@@ -21,8 +21,8 @@ import (
 	"slices"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 )
 
 // Config is a whole configuration.

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 )
 
 const shop = `

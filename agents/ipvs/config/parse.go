@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 	"systole/resources"
 )
 

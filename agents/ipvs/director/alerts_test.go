@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 )
 
 // after lets time pass and returns what people are notified then.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 )
 
 // ServerID names a real server of a virtual service.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -20,7 +20,7 @@ import (
 	"github.com/moby/ipvs"
 
 	"systole/agents/ipvs/table"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // Handle is a connection to IPVS in one network namespace.

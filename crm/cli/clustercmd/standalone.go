@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents"
-	"systole/agents/guard"
 	"systole/agents/ocf"
+	"systole/agents/support/guard"
 	"systole/agents/vip"
 	"systole/conf"
 	"systole/crm/api/exit"

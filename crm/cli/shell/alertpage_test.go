@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/service/alerts"
 )
 

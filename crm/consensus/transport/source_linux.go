@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // This file chooses the source address for a socket that listens on all addresses. The kernel might choose a virtual

@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/netquery"
+	"systole/agents/support/netquery"
 )
 
 // Cable returns the physical device that carries a device's traffic, through any VLANs, bridges and bonds: "eth0" for "eth0.10".

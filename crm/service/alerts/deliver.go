@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/api"
 	"systole/resources"
 	"systole/resources/plaintext"

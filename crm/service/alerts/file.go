@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 func validFile(t Target) error {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/client"
+	"systole/agents/support/client"
 	"systole/crm/config/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"

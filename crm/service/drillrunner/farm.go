@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/support/client"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/planning/status"

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/support/client"
 	"systole/crm/config/cib"
 	"systole/crm/control/catalog/farmtest"
 	"systole/crm/control/drill"

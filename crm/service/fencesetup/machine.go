@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/crm/control/fencing"
 	"systole/crm/service/cluster"
 	"systole/resources"

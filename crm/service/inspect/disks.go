@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/fence/sbd"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // Disk is a block device: a whole disk, a partition or a logical volume.

@@ -22,9 +22,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/netquery"
-	"systole/agents/process"
 	"systole/agents/realserver/survey"
+	"systole/agents/support/netquery"
+	"systole/agents/support/process"
 	"systole/conf/release"
 	"systole/crm/service/rpc"
 	"systole/crm/service/standby/datasearch"

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/agents/systemd"
 )
 

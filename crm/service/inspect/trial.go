@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
 )
 
 // This file runs trials: one-time runs of the health checks that "crm template" plans to configure, with the monitors' own code.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/config/cib"
 	"systole/crm/config/redact"
 )

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/client"
-	"systole/agents/footprint"
+	"systole/agents/support/client"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 	"systole/crm/service/standby/usage"
 )

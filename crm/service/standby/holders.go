@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"systole/agents/filesystem"
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 )
 

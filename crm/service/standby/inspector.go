@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/agents/systemd"
 	"systole/crm/config/cib"
 	"systole/crm/control/fencing"

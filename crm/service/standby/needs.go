@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 )
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/footprint"
 	"systole/agents/ipvs/config"
 	"systole/agents/ipvs/table"
+	"systole/agents/support/check"
+	"systole/agents/support/footprint"
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
 	"systole/crm/view/lists"

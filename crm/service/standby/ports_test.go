@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 	"systole/resources"
 )

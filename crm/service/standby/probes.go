@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/client"
-	"systole/agents/footprint"
-	"systole/agents/netquery"
+	"systole/agents/support/check"
+	"systole/agents/support/client"
+	"systole/agents/support/footprint"
+	"systole/agents/support/netquery"
 	"systole/crm/readiness"
 )
 

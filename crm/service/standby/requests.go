@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"systole/agents/check"
-	"systole/agents/client"
+	"systole/agents/support/check"
+	"systole/agents/support/client"
 	"systole/crm/readiness"
 	"systole/crm/service/standby/usage"
 	"systole/resources/servers"

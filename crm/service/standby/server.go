@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/agents/client"
+	"systole/agents/support/client"
 	"systole/crm/api"
 	"systole/crm/api/problem"
 	"systole/crm/consensus/command"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/client"
+	"systole/agents/support/client"
 	"systole/crm/readiness"
 	"systole/crm/service/inspect"
 	"systole/crm/view/lists"

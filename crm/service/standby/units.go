@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/agents/systemd"
 	"systole/crm/readiness"
 	"systole/resources"

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/agents/client"
+	"systole/agents/support/client"
 	"systole/crm/api/problem"
 	"systole/crm/readiness"
 	"systole/crm/service/standby/usage"

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/api"
 	"systole/crm/service/rpc"
 	"systole/resources"

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/check"
 	"systole/agents/ipvs/config"
+	"systole/agents/support/check"
 )
 
 // DropInvalid checks an imported IPVS director with the agent's parser, and removes and reports what that refuses. It

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file maintains the site's URL (WP_HOME and WP_SITEURL) in a wp-config.php that the template has written. Only

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 	"systole/crm/service/inspect"
 )

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file identifies and copies the files of a WordPress release (its "core"), as opposed to a site's content.

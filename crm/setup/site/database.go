@@ -16,7 +16,7 @@ import (
 
 	driver "github.com/go-sql-driver/mysql"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 )
 

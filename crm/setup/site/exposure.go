@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/agents/website"
 	"systole/crm/api/exit"
 )

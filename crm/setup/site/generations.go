@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 	"systole/crm/view/sitebackup"
 )

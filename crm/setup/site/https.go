@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 	"systole/crm/setup/template/lamp"
 )

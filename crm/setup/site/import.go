@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/agents/website"
 	"systole/crm/api/exit"
 	"systole/crm/service/secret"

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/setup/template/datastep"
 )
 

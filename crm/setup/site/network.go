@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 	"systole/crm/setup/template/form"
 )

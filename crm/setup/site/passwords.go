@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file hides the site's database password from the machine's other users, by removing world access from the files that

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 	"systole/crm/setup/template/datastep"
 )

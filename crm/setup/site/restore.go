@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/api/exit"
 )
 

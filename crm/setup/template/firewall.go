@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
 	"systole/resources/plaintext"

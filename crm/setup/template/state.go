@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	agent "systole/agents/vip"
 	"systole/crm/config/redact"
 	"systole/crm/control/catalog"

@@ -258,7 +258,7 @@ func (s *site) withoutBus(t *testing.T, active *machine) {
 	s.everywhere(t, "systemctl unmask --runtime dbus.socket dbus.service; systemctl start dbus.socket dbus.service")
 }
 
-// scopes runs the tests of agents/process, of which one needs systemd.
+// scopes runs the tests of agents/support/process, of which one needs systemd.
 func (s *site) scopes(t *testing.T, active *machine) {
 	if err := exec.Command("cp", filepath.Join(os.Getenv("SYSTOLE_LAB_BIN"), "process.test"), filepath.Join(active.root, "root")).Run(); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file cuts the transactions that no replica has acknowledged off the binary log of a crashed MySQL primary. Crash recovery

@@ -12,7 +12,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file chooses the binary log with which the server is launched. MariaDB derives its replication position from that log.

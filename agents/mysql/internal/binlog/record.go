@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file ties a data directory to its binary log, which may be stored elsewhere.

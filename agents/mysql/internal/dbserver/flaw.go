@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"systole/agents/mysql/internal/disk"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file keeps the flaw mark: a file in the data directory which records that a replica's data cannot be trusted.

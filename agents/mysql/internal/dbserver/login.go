@@ -6,7 +6,7 @@ import (
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file keeps the password of the agent's own account.

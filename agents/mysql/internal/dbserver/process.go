@@ -27,8 +27,8 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -13,8 +13,8 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -10,7 +10,7 @@ import (
 	"systole/agents/mysql/internal/binlog"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

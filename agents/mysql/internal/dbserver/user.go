@@ -14,7 +14,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // Sync calls fsync on a file or directory.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"syscall"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file provides the directories for the server's socket, pid file and error log, and checks its user's permissions.

@@ -9,7 +9,7 @@ import (
 	"systole/agents/internal/routinecheck"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file notices that MariaDB runs on the data of another release. The distribution's unit would run mariadb-upgrade, but the

@@ -22,7 +22,7 @@ import (
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/resources"
 )
 

@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file maintains two accounts on each instance, outside the binary log: the agent's own, so that the administrator

@@ -11,7 +11,7 @@ import (
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file applies a replica's backlog: the transactions that it has received and acknowledged, but not yet applied. If the

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file handles the clone's notifications. A switchover waits until every instance has answered them, so an

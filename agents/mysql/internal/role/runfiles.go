@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // runFiles are small files beside the pid file, in which one operation leaves the state of replication for the next.

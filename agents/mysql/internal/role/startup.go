@@ -19,7 +19,7 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/resources"
 )
 

@@ -12,7 +12,7 @@ import (
 	"systole/agents/mysql/internal/scheduledevents"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file samples the replication between monitors, so that a change triggers a monitor at once.

@@ -13,7 +13,7 @@ import (
 
 	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dbserver"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file runs mariadb-backup on the primary, and keeps a stalled replica from blocking the primary's clients.

@@ -20,7 +20,7 @@ import (
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file is the primary's side of seeding a replica: it describes and streams a copy of its data.

@@ -11,7 +11,7 @@ import (
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file installs a fetched copy of the primary's data in the data directory. The copy is then "on trial": the old files are

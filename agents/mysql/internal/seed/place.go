@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file supports servers that keep files of InnoDB or Aria outside the data directory. A copy has all such files at

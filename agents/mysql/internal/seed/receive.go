@@ -20,8 +20,8 @@ import (
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/rpc"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/support/nofollow"
+	"systole/agents/support/process"
 )
 
 // This file fetches a copy of the primary's data into the workspace, a staging directory. It leaves the server and its data

@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // Seeder sends copies of the data (on the primary) and fetches and installs them (on a replica). It lasts for one

@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/binlog"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file swaps the files in the data directory for those of a copy, and back. The name of the copy's directory is

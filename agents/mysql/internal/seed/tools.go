@@ -14,7 +14,7 @@ import (
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // This file has the helpers of both the sending and the receiving side: checks, and running MariaDB's backup tools.

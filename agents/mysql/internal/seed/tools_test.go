@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"systole/agents/mysql/internal/dbserver"
-	"systole/agents/process"
+	"systole/agents/support/process"
 )
 
 // The server has all the groups of its user, and may need one of them to read a key file.

@@ -12,7 +12,7 @@ import (
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // A copy of the primary's data is staged on the file system of the data directory: beside it, or inside it if it is a mount

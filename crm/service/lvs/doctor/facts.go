@@ -11,14 +11,14 @@ import (
 	"slices"
 	"sync"
 
-	"systole/agents/client"
-	"systole/agents/footprint"
 	"systole/agents/ipvs/connsync"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver/survey"
+	"systole/agents/support/client"
+	"systole/agents/support/footprint"
 	"systole/crm/service/lvs/directorstate"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/config/cib"
 	"systole/crm/readiness"
 	"systole/crm/readiness/leftbehind"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 	"systole/crm/readiness/leftbehind"
 	"systole/crm/service/standby/samefiles"

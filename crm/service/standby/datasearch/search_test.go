@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/agents/systemd"
 	"systole/crm/readiness/leftbehind"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/agents/systemd"
 	"systole/crm/readiness"
 	"systole/crm/readiness/leftbehind"

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 	"systole/crm/readiness"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file creates, replaces or removes one path, atomically and durably.

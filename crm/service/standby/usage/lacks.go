@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/crm/readiness"
 	"systole/crm/view/lists"
 )

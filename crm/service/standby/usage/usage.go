@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/agents/footprint"
+	"systole/agents/support/footprint"
 	"systole/agents/systemd"
 	"systole/crm/readiness"
 	"systole/crm/service/standby/samefiles"

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"systole/agents/footprint"
-	"systole/agents/nofollow"
+	"systole/agents/support/footprint"
+	"systole/agents/support/nofollow"
 	"systole/crm/readiness"
 	"systole/resources/servers"
 )

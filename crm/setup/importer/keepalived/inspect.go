@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/setup/importer"
 	"systole/resources/plaintext"
 )

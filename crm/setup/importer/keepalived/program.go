@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/setup/importer"
 	"systole/resources/plaintext"
 )

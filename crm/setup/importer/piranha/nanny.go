@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"systole/agents/process"
+	"systole/agents/support/process"
 	"systole/crm/setup/importer"
 )
 

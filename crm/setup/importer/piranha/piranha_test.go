@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/ipvs/config"
-	"systole/agents/process"
+	"systole/agents/support/check"
+	"systole/agents/support/check/probe"
+	"systole/agents/support/process"
 	"systole/crm/setup/importer"
 	"systole/crm/setup/importer/importertest"
 	"systole/crm/setup/importer/piranha"

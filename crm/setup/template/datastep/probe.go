@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"systole/agents/nofollow"
+	"systole/agents/support/nofollow"
 )
 
 // This file writes and removes a "probe": a directory with a random name, which a web server can only serve from the site's storage.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/substitute"
+	"systole/agents/support/substitute"
 	"systole/crm/api/exit"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"

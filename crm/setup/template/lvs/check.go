@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/api/exit"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template"

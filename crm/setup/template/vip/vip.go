@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"systole/agents/check"
+	"systole/agents/support/check"
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
