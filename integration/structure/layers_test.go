@@ -10,15 +10,11 @@ import (
 
 // core has the packages that only compute: they use no files, no network and no clock.
 var core = []string{
-	"acl", "cib", "clitext", "command", "effective", "exit", "isotime", "lease", "model", "options", "problem", "quorum",
-	"redact", "rules", "scheduler", "score", "simulate", "status", "transition",
+	"api/exit", "api/problem", "config", "consensus/command", "consensus/lease", "consensus/quorum", "planning",
 	"control/activity", "control/audit", "control/sizelimit", "control/catalog", "control/controller", "control/division",
 	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/planner", "control/plancache", "control/restart", "control/risk",
-	"view", "readiness", "service/lockspace",
+	"view", "readiness", "service/acl", "service/lockspace",
 }
-
-// readinessIO has the packages below crm/readiness that gather the evidence. They count as part of crm/service.
-var readinessIO = []string{"crm/service/standby", "crm/service/standby/datasearch", "crm/service/standby/samefiles", "crm/service/standby/usage"}
 
 // shell has the folders whose other packages may use goroutines, sockets and files.
 var shell = []string{"api", "consensus", "control/fencing", "service", "node", "admin", "setup", "console", "cli"}
@@ -51,7 +47,7 @@ func layerOf(pkg string) layer {
 		return agents
 	case under(pkg, "cmd"), under(pkg, "integration"), under(pkg, "conf/internal"):
 		return programs
-	case under(pkg, "conf"), underAny(pkg, readinessIO):
+	case under(pkg, "conf"):
 		return shellLayer
 	}
 	rest, ok := strings.CutPrefix(pkg, "crm/")
@@ -96,21 +92,18 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// groups are the insides of the daemon and of the commands, lowest first. Each may import only those before it.
+// groups are the folders of crm, lowest first, as in the diagram of DESIGN.md. Each may import only those before it.
+// The parts of crm/cli have an order too, which keeps the interpreter from importing its commands.
 var groups = []string{
-	"crm/consensus", "crm/control", "crm/view", "crm/service", "crm/node", "crm/admin", "crm/setup",
-	"crm/cli", "crm/cli/tools", "crm/console", "crm/cli/shell",
+	"crm/api", "crm/config", "crm/consensus", "crm/planning", "crm/control", "crm/view", "crm/readiness",
+	"crm/service", "crm/node", "crm/admin", "crm/setup",
+	"crm/cli", "crm/cli/tools", "crm/cli/shell",
 	"crm/cli/lvscmd", "crm/cli/clustercmd", "crm/cli/sitecmd", "crm/cli/templatecmd", "crm/cli/cmdtree",
+	"crm/console",
 }
 
-// height returns the place of a package in groups, or -1 if it is below all of them.
+// height returns the place of a package in groups, or -1 if it is outside crm.
 func height(pkg string) int {
-	switch {
-	case underAny(pkg, readinessIO):
-		return slices.Index(groups, "crm/service")
-	case under(pkg, "crm/readiness"):
-		return slices.Index(groups, "crm/view")
-	}
 	for i, group := range slices.Backward(groups) {
 		if under(pkg, group) {
 			return i
@@ -125,6 +118,9 @@ func TestGroupsImportOnlyLowerGroups(t *testing.T) {
 		if !under(pkg, "crm") {
 			continue
 		}
+		if height(pkg) < 0 {
+			t.Errorf("%s is in no group of the diagram in DESIGN.md", pkg)
+		}
 		for _, i := range all.imports(pkg) {
 			if to, ok := ours(i); ok && height(to) > height(pkg) {
 				t.Errorf("%s imports %s, which is in a higher group", pkg, to)
@@ -135,7 +131,7 @@ func TestGroupsImportOnlyLowerGroups(t *testing.T) {
 
 // Agents must not import each other, except some packages that are made for sharing. Only the registry imports all agents.
 func TestAgentsKeepApart(t *testing.T) {
-	shared := []string{"agents/support/process", "agents/support/nofollow", "agents/support/guard", "agents/internal", "agents/support/check", "agents/support/netquery"}
+	shared := []string{"agents/support", "agents/internal"}
 	all := parse(t)
 	for _, pkg := range all.packages() {
 		if !under(pkg, "agents") || pkg == "agents" {
@@ -146,7 +142,7 @@ func TestAgentsKeepApart(t *testing.T) {
 			if !ok || !under(to, "agents") || agentOf(to) == agentOf(pkg) {
 				continue
 			}
-			if !slices.ContainsFunc(shared, func(s string) bool { return under(to, s) }) {
+			if !underAny(to, shared) {
 				t.Errorf("%s imports %s: put the code that both need into one of %q", pkg, to, shared)
 			}
 		}

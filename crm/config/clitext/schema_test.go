@@ -11,7 +11,7 @@ import (
 // TestSchema: the schema we install for crmsh, which takes the names of
 // attributes and the words they may have from it, knows what this language knows.
 func TestSchema(t *testing.T) {
-	doc, err := os.ReadFile("../../conf/schema/systole.rng")
+	doc, err := os.ReadFile("../../../conf/schema/systole.rng")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ func TestEveryOptionHasAnEffect(t *testing.T) {
 func sets(t *testing.T, test, option string) (found bool) {
 	dir, name, _ := strings.Cut(test, ".")
 	word := regexp.MustCompile(`[" ]` + option + `["=]`)
-	files, _ := filepath.Glob(filepath.Join("..", "..", dir, "*_test.go")) // the pattern is valid
+	files, _ := filepath.Glob(filepath.Join("..", "..", "..", dir, "*_test.go")) // the pattern is valid
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {

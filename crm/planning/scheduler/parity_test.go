@@ -24,7 +24,7 @@ import (
 
 // floorsFile is what make parity checks, too: by area, the number of cases and how many of them agree in sem, summary, scores,
 // dot and exp.
-const floorsFile = "../../integration/scheduler/parity/floor"
+const floorsFile = "../../../integration/scheduler/parity/floor"
 
 // tally counts an area's cases, and those that agree in the plan, in the drawn graph and in the scores.
 type tally struct{ cases, plan, dot, scores int }

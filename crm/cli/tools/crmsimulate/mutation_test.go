@@ -18,7 +18,7 @@ func TestMutatedCIBs(t *testing.T) {
 	for _, name := range []string{
 		filepath.Join("testdata", "pair.xml"),
 		filepath.Join("..", "..", "..", "view", "display", "testdata", "mixed.xml"),
-		filepath.Join("..", "..", "..", "simulate", "testdata", "two.xml"),
+		filepath.Join("..", "..", "..", "planning", "simulate", "testdata", "two.xml"),
 	} {
 		src, err := os.ReadFile(name)
 		if err != nil {
