@@ -173,7 +173,6 @@ gofmt:
 	@! gofmt -l agents cmd conf crm integration resources | grep . || { echo 'remedy: gofmt -w'; exit 1; }
 vet:
 	go vet ./...
-	go vet -tags mutants ./integration/sim ./crm/control/pair
 staticcheck:
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 deadcode:
@@ -241,9 +240,9 @@ sim-forecast: ## compare the failover forecast with a power cut, in random confi
 sim-replay: ## play three seeds and a failing one twice, and compare their traces (SEED=)
 	$(call simulate,-run 'Repeat$$')
 
-sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
-	status=0; $(call simulate,-tags mutants -run 'TestMutants$$') || status=1; \
-	$(call test,./crm/control/pair,-tags mutants -count=1 -timeout 2h -v -run 'TestMutants$$') && exit $$status
+sim-mutants: ## remove safety rules from the product, one at a time; each must turn a test red (RUN=store or RUN=pair/P7 for some; SEED=)
+	SYSTOLE_MUTANTS=1 SYSTOLE_SIM_OVERLAY=$(OVERLAY) SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim \
+	$(call test,./integration/mutants,-count=1 -timeout 0 -v -run 'TestMutants/$(RUN)')
 
 explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES=60)
 	integration/explore $(or $(MINUTES),60)

@@ -52,7 +52,7 @@ func (h *heartbeater) survey(ask []string) controller.HeartbeatReport {
 	}
 	now := h.clock()
 	found := controller.HeartbeatReport{Ages: h.heard.ages(), SinceElection: now - time.Duration(h.dcSince.Load()), SinceStall: math.MaxInt64,
-		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat, NoSecondCheck: h.rules.fencesAtOnce}
+		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat}
 	if late := time.Duration(h.late.Load()); late > 0 {
 		found.SinceStall = now - late
 	}

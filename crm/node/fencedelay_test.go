@@ -29,56 +29,50 @@ func (c *testCluster) others(dc *testNode) (out []*testNode) {
 // Two of five nodes fall silent at once for a little longer than detect-within. That is probably a fault of the
 // network, so neither is fenced.
 func TestNodesSilentAtOnceAreAskedAgain(t *testing.T) {
-	for _, fencesAtOnce := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, 5, 1)
-			c.until("settled", c.settled)
-			time.Sleep(5 * time.Second)
-			dc := c.dc()
-			dc.heartbeater.rules.fencesAtOnce = fencesAtOnce
-			o := c.others(dc)
-			c.net.Partition([]string{dc.addr()}, []string{o[0].addr(), o[1].addr()})
-			time.Sleep(halfSecond().DetectWithin + 300*time.Millisecond)
-			c.net.HealAll()
-			time.Sleep(5 * time.Second)
-			if fenced := c.shot() > 0; fenced != fencesAtOnce {
-				t.Errorf("without the rule: %v; fenced %d nodes that answer", fencesAtOnce, c.shot())
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 5, 1)
+		c.until("settled", c.settled)
+		time.Sleep(5 * time.Second)
+		dc := c.dc()
+		o := c.others(dc)
+		c.net.Partition([]string{dc.addr()}, []string{o[0].addr(), o[1].addr()})
+		time.Sleep(halfSecond().DetectWithin + 300*time.Millisecond)
+		c.net.HealAll()
+		time.Sleep(5 * time.Second)
+		if c.shot() > 0 {
+			t.Errorf("fenced %d nodes that answer", c.shot())
+		}
+	})
 }
 
 // A DC whose own lease had ended must not fence a node because of the silence since then.
 func TestLapsedDCAsksAgain(t *testing.T) {
-	for _, fencesAtOnce := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, 5, 1)
-			c.until("settled", c.settled)
-			time.Sleep(5 * time.Second)
-			dc := c.dc()
-			dc.heartbeater.rules.fencesAtOnce = fencesAtOnce
-			term := dc.Store().DC().Term
-			o := c.others(dc)
-			for _, n := range o {
-				c.net.Partition([]string{dc.addr()}, []string{n.addr()})
-			}
-			c.until("the DC lease ends", func() bool { return !dc.Store().DC().Active })
-			for _, n := range o[1:] {
-				c.net.Heal(dc.addr(), n.addr())
-				c.net.Heal(n.addr(), dc.addr())
-			}
-			c.until("it is DC again", func() bool { return dc.Store().DC().Active })
-			if dc.Store().DC().Term != term {
-				t.Fatal("another term began: nothing is tested")
-			}
-			time.Sleep(halfSecond().DetectWithin + 200*time.Millisecond)
-			c.net.HealAll()
-			time.Sleep(5 * time.Second)
-			if fenced := c.shot() > 0; fenced != fencesAtOnce {
-				t.Errorf("without the rule: %v; fenced %d nodes that answer", fencesAtOnce, c.shot())
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 5, 1)
+		c.until("settled", c.settled)
+		time.Sleep(5 * time.Second)
+		dc := c.dc()
+		term := dc.Store().DC().Term
+		o := c.others(dc)
+		for _, n := range o {
+			c.net.Partition([]string{dc.addr()}, []string{n.addr()})
+		}
+		c.until("the DC lease ends", func() bool { return !dc.Store().DC().Active })
+		for _, n := range o[1:] {
+			c.net.Heal(dc.addr(), n.addr())
+			c.net.Heal(n.addr(), dc.addr())
+		}
+		c.until("it is DC again", func() bool { return dc.Store().DC().Active })
+		if dc.Store().DC().Term != term {
+			t.Fatal("another term began: nothing is tested")
+		}
+		time.Sleep(halfSecond().DetectWithin + 200*time.Millisecond)
+		c.net.HealAll()
+		time.Sleep(5 * time.Second)
+		if c.shot() > 0 {
+			t.Errorf("fenced %d nodes that answer", c.shot())
+		}
+	})
 }
 
 // One node is fenced as fast as ever, two that died at once a time of detection later.

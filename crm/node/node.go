@@ -137,8 +137,6 @@ type Config struct {
 	Waiting func(text string)
 	// Stop must cancel Run's context. It is called when this node is to leave the cluster or to shut down.
 	Stop func(cause string)
-
-	rules rules // safety rules that tests switch off
 }
 
 // Inputs keeps the scheduler's inputs.

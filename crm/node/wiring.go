@@ -135,7 +135,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	reporter := &reporter{name: n.name, log: n.log, store: n.store, cib: n.cib, checks: n.checks,
 		gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}
 	e.Sink = reporter.report
-	e.Lease, e.Announce, e.Vouches = n.permit, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
+	e.Lease, e.Announce, e.Vouches = n.permit, announcer{cfg.Fabric, rpc}.announce, cfg.harmless
 	e.Spared = n.permit.Spares
 	e.Lapses = n.permit.Lapses
 	e.Shunned = func(resource string) bool { return catalog.IsShunned(n.cib().Root(), resource, n.record().Attribute) }
@@ -146,7 +146,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	// Votes, leaving, and the lease.
 	voters := &voterManager{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
-		want: cfg.Voters, rules: cfg.rules}
+		want: cfg.Voters}
 	strays := strays{log: n.log, store: n.store, record: n.record,
 		exec: n.exec}
 	n.departure = &departure{name: n.name, started: n.started, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
@@ -156,14 +156,14 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
 		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
 	n.heartbeater = &heartbeater{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, mode: n.mode,
-		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
+		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.runsOnlyUnmanaged(n.exec.Active()) },
 		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
 		post: post, changed: changed.Ring, heard: heard, next: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,
 		timeout: cfg.Watchdog, allow: cfg.AllowWatchdog, gateway: n.gateway}
 	n.intake = &intake{name: n.name, incarnation: n.incarnation, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
-		witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
+		witness: cfg.Witness, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
 		exec: n.exec, permit: n.permit, bound: bound, watchdog: watchdog,
 		config: config, paramCache: params}
 

@@ -35,10 +35,8 @@ type Options struct {
 	swapped     bool       // the names are given out in reverse order; the seed decides for a pair without a story
 	twice       bool       // with the overlay, a second run must have the same trace
 
-	breakM func(*transport.MeshOptions) // breaks a rule of the links
-	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
-	breakN func(*node.Config)           // breaks a rule of the node
-	timing func(*lease.Timing)          // breaks the timing
+	mesh   func(*transport.MeshOptions) // changes the options of each machine's links
+	timing func(*lease.Timing)          // changes the timing
 	only   func(fault) bool             // the faults to use, nil for all
 	follow func(*trace)                 // gets the trace at the beginning, to print it if the run is stuck
 }
@@ -64,7 +62,6 @@ type cluster struct {
 	world       *world
 	trace       *trace
 	timing      lease.Timing
-	breaks      func(*store.Config)
 	roll        atomic.Pointer[[]string] // see names
 	auxiliaries []string
 	machines    map[string]*machine
@@ -148,7 +145,7 @@ func (c *cluster) close() {
 func newCluster(o Options) *cluster {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x5157))
 	c := &cluster{
-		opts: o, rng: rng, born: time.Now(), net: fabric.New(o.Seed), timing: lease.Default(), breaks: o.breaks,
+		opts: o, rng: rng, born: time.Now(), net: fabric.New(o.Seed), timing: lease.Default(),
 		machines: make(map[string]*machine), mode: mode{fencing: rng.IntN(2) == 0}, pace: time.Millisecond,
 	}
 	if o.mode != nil {

@@ -70,6 +70,6 @@
 // A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (bubble_test.go). That runtime never preempts a
 // goroutine, so some runs go without it. A seed holds for one commit only: turn each finding into a story.
 //
-// make sim runs 300 seeds. make sim-mutants breaks rules of the product on purpose (build
-// tag mutants) and checks that the simulation notices each break. edits_test.go has those of the ride-out.
+// make sim runs 300 seeds. make sim-mutants removes rules from the product (integration/mutants), and checks that
+// a story or one of the provocations in provocations_test.go notices each.
 package sim

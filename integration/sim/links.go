@@ -23,8 +23,8 @@ func (m *machine) connect(f *fabric.Node) transport.Fabric {
 	for _, n := range c.names() {
 		o.Peers[n] = []string{n + ":1", n + ":2"}
 	}
-	if b := c.opts.breakM; b != nil {
-		b(&o)
+	if c.opts.mesh != nil {
+		c.opts.mesh(&o)
 	}
 	return transport.OpenMesh(fabric.Wire{Node: f}, o)
 }

@@ -16,7 +16,7 @@ import (
 
 // linked is a cluster of three machines with two links, at rest.
 func linked(t *testing.T, seed uint64) *cluster {
-	c := newCluster(Options{Seed: seed, Nodes: 3, Links: 2, breakM: func(o *transport.MeshOptions) {
+	c := newCluster(Options{Seed: seed, Nodes: 3, Links: 2, mesh: func(o *transport.MeshOptions) {
 		o.Peers["b"], o.Peers["c"] = []string{"b:1"}, []string{"c:1"} // the rest must be announced
 	}})
 	c.services = []service{{id: "ip", kind: address, of: "10.0.0.1"}}

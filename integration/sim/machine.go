@@ -254,9 +254,6 @@ func (m *machine) start(first *cib.CIB) {
 	c := m.c
 	f := c.net.Attach(m.addr(), m.member)
 	sc := store.Config{Memory: m.drive(), Incarnation: fmt.Sprint(m.disks), Bootstrap: first}
-	if c.breaks != nil {
-		c.breaks(&sc)
-	}
 	dead, dismissed := new(atomic.Bool), new(atomic.Bool)
 	ctx, cancel := context.WithCancel(context.Background())
 	nc := node.Config{
@@ -273,9 +270,6 @@ func (m *machine) start(first *cib.CIB) {
 	}
 	if c.equip != nil {
 		c.equip(m, &nc)
-	}
-	if b := c.opts.breakN; b != nil {
-		b(&nc)
 	}
 	n, err := node.New(nc)
 	if err != nil {

@@ -131,9 +131,10 @@ func TestSeedsRepeat(t *testing.T) {
 	})
 }
 
+// mutantSeeds is how many seeds the simulation may need to notice a broken rule.
 const mutantSeeds = 100
 
-// startBeforeProof is a mutant that needs no build tag.
+// startBeforeProof makes the DC take a node for lost before that node's lease has ended.
 func startBeforeProof(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }
 
 // Each seed that fails is played again by bubble, which compares the two runs.

@@ -216,7 +216,7 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	}
 	n.beat, n.acknowledged = b, acknowledged
 	hears := d.isHeardBy(b)
-	works := (hears || first || d.timing.rules.oneWayIsAlive) && n.verdict != Broken
+	works := (hears || first) && n.verdict != Broken
 	if works || b.Leaving || !valid || b.Node == d.dc {
 		n.last = now
 	}

@@ -250,7 +250,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		switch faultyFor := h.faultyFor(now, n); {
 		case n.broken:
 			n.broken = !n.Complete || n.passedCheckBegan < n.checkRequiredAt || n.found != NoTrouble
-		case faultyFor >= timeout && majorityWorks && !h.timing.rules.neverBroken:
+		case faultyFor >= timeout && majorityWorks:
 			n.broken, n.checkRequiredAt = true, now
 		case faultyFor > 0 && n.failingSince > 0 && now-n.failingSince >= timeout/4:
 			suspicion = max(suspicion, n.failingSince, n.reachableSince)
@@ -283,7 +283,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	} else if h.unfitSince == 0 {
 		h.unfitSince = now
 	}
-	if now-h.unfitSince < after || h.timing.rules.neverStepsDown {
+	if now-h.unfitSince < after {
 		return ""
 	}
 	return why

@@ -139,8 +139,6 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	length := min(g.Length, n.timing.NodeLease)
 	if !answered.asks {
 		n.usual = length
-	} else if n.timing.rules.lateGrants {
-		length = g.Length
 	} else {
 		// A later beat may have asked for a shorter lease, and the DC may already rely on that.
 		length = min(g.Length, max(n.usual, answered.restart))

@@ -116,19 +116,16 @@ func TestNodeLeaseRestart(t *testing.T) {
 // A restart grant comes after the node has withdrawn its request. The DC may rely on N since it
 // has received the beat without the request.
 func TestLateGrantOfAWithdrawnRestart(t *testing.T) {
-	for _, broken := range []bool{false, true} {
-		timing := derive(proportionalUpTo)
-		timing.rules.lateGrants = broken
-		n := NewNodeLease(timing, "n", 5, Record{Policy: PolicyStop, Restart: time.Minute})
-		asked := n.Beat(hour, 1)
-		n.Promise(Record{Policy: PolicyStop})
-		n.Beat(hour+50*ms, 1)
-		n.Promise(Record{Policy: PolicyStop, Restart: time.Minute}) // once more: the DC does not know yet
-		n.Beat(hour+55*ms, 1)
-		n.Granted(hour+60*ms, answer(asked, 7))
-		if longer := n.End() > hour+50*ms+timing.NodeLease; longer != broken {
-			t.Errorf("without the rule: %v; the lease ends %v after the beat that asks for %v", broken, n.End()-hour-50*ms, timing.NodeLease)
-		}
+	timing := derive(proportionalUpTo)
+	n := NewNodeLease(timing, "n", 5, Record{Policy: PolicyStop, Restart: time.Minute})
+	asked := n.Beat(hour, 1)
+	n.Promise(Record{Policy: PolicyStop})
+	n.Beat(hour+50*ms, 1)
+	n.Promise(Record{Policy: PolicyStop, Restart: time.Minute}) // once more: the DC does not know yet
+	n.Beat(hour+55*ms, 1)
+	n.Granted(hour+60*ms, answer(asked, 7))
+	if n.End() > hour+50*ms+timing.NodeLease {
+		t.Errorf("the lease ends %v after the beat that asks for %v", n.End()-hour-50*ms, timing.NodeLease)
 	}
 }
 

@@ -20,17 +20,6 @@ type Timing struct {
 	Stall         time.Duration // a write to the disk that takes longer is a stall (rule D2)
 	GiveUp        time.Duration // G, the give-up bound: this long after the end of a node's lease everything there is surely silent
 	Patience      time.Duration // W: a node that answers but does no work for this long gets no more leases
-
-	rules rules // safety rules that tests switch off
-}
-
-// rules are the safety rules that a test may switch off, to check that it notices the missing rule. The zero value keeps
-// all of them. They are part of Timing because every type here is made with a Timing.
-type rules struct {
-	lateGrants     bool // a late grant may last longer than the newest beat asks
-	oneWayIsAlive  bool // W1: a beat is a sign of life although its node does not hear the DC
-	neverBroken    bool // W2: a node keeps its lease although it does no work
-	neverStepsDown bool // W5: a leader never steps down
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.

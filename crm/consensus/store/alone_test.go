@@ -26,7 +26,7 @@ func (n *node) goAlone(entries ...command.Entry) {
 
 func TestGoAloneSurvivesACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 2, rules{})
+		c := grow(t, 2)
 		a, b := c.nodes["a"], c.nodes["b"]
 		c.dc().must(set("x", "1"))
 		a.crash()
@@ -49,7 +49,7 @@ func TestGoAloneSurvivesACrash(t *testing.T) {
 
 func TestTwoThatAreAloneDoNotMixTheirLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 2, rules{})
+		c := grow(t, 2)
 		c.settle()
 		c.net.Isolate("a:1")
 		for name, n := range c.nodes {
@@ -71,7 +71,7 @@ func TestTwoThatAreAloneDoNotMixTheirLogs(t *testing.T) {
 // Raft shows the new servers before it counts their entry. A survivor that then found an older entry would pass for a restored one.
 func TestBeforeServersFindsAnEntryThatRaftHasNotCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 2, rules{})
+		c := grow(t, 2)
 		n := c.dc()
 		n.must(set("x", "1"))
 		c.settle()
@@ -87,7 +87,7 @@ func TestBeforeServersFindsAnEntryThatRaftHasNotCounted(t *testing.T) {
 
 func TestBranchTakesNoConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 2, rules{})
+		c := grow(t, 2)
 		c.dc().must(set("x", "1"))
 		c.nodes["b"].crash()
 		a := c.nodes["a"]

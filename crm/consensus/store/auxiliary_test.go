@@ -9,7 +9,7 @@ import (
 )
 
 func withAuxiliary(t *testing.T, voters int) (*cluster, *node) {
-	c := grow(t, voters, rules{})
+	c := grow(t, voters)
 	x := c.add("x")
 	x.start(nil)
 	if err := c.dc().AddAuxiliary(t.Context(), x.ID(), x.addr()); err != nil {

@@ -23,7 +23,7 @@ func (s *Store) passBarrier(own ownTerm) {
 			case <-s.done:
 			}
 			return
-		case !errors.Is(err, raft.ErrLeadershipTransferInProgress), s.cfg.rules.keepRefusedTerm:
+		case !errors.Is(err, raft.ErrLeadershipTransferInProgress):
 			return
 		case !s.OnlyVoter() && s.StepDown(own.term):
 			s.log.Warn("this node is giving up the DC role, because an earlier handover has not finished", "term", own.term)

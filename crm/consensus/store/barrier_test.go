@@ -18,8 +18,8 @@ func (n *node) transferFlag() *atomic.Int32 {
 
 // Hole 8: a leader that refuses all entries keeps the role.
 func TestHoleRefusedBarrier(t *testing.T) {
-	hole(t, rules{keepRefusedTerm: true}, func(t *testing.T, r rules) bool {
-		c := grow(t, 2, r)
+	hole(t, func(t *testing.T) bool {
+		c := grow(t, 2)
 		c.nodes["b"].transferFlag().Store(1)
 		if err := c.nodes["a"].HandOver(t.Context()); err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func TestHoleRefusedBarrier(t *testing.T) {
 
 // refusingAlone starts the only voter of a cluster with a raft that refuses entries.
 func refusingAlone(t *testing.T) *node {
-	a := grow(t, 1, rules{}).nodes["a"]
+	a := grow(t, 1).nodes["a"]
 	a.crash()
 	a.reboot()
 	a.transferFlag().Store(1)

@@ -31,7 +31,7 @@ func TestChaos(t *testing.T) {
 	}
 	for seed := *chaosSeed; seed < *chaosSeed+uint64(*chaosCount); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { chaos(t, seed, rules{}) })
+			synctest.Test(t, func(t *testing.T) { chaos(t, seed) })
 		})
 	}
 }
@@ -45,10 +45,10 @@ type storm struct {
 	ops   []porcupine.Operation
 }
 
-func chaos(t *testing.T, seed uint64, r rules) {
+func chaos(t *testing.T, seed uint64) {
 	s := &storm{rng: rand.New(rand.NewPCG(seed, 7)), faults: make(map[string]int)}
 	n := 3 + 2*s.rng.IntN(2)
-	s.cluster = grow(t, n, r)
+	s.cluster = grow(t, n)
 	for _, nd := range s.nodes {
 		nd.crash()
 		nd.rate = 0.9 + 0.2*s.rng.Float64()

@@ -26,7 +26,6 @@ import (
 type cluster struct {
 	t     *testing.T
 	net   *fabric.Network
-	rules rules
 	born  time.Time
 	nodes map[string]*node
 
@@ -47,14 +46,14 @@ type node struct {
 	timing *lease.Timing
 }
 
-func newCluster(t *testing.T, r rules) *cluster {
-	return &cluster{t: t, net: fabric.New(1), rules: r, born: time.Now(), nodes: make(map[string]*node)}
+func newCluster(t *testing.T) *cluster {
+	return &cluster{t: t, net: fabric.New(1), born: time.Now(), nodes: make(map[string]*node)}
 }
 
 // grow starts n nodes a, b, c … that all vote.
-func grow(t *testing.T, n int, r rules) *cluster {
+func grow(t *testing.T, n int) *cluster {
 	t.Helper()
-	c := newCluster(t, r)
+	c := newCluster(t)
 	for i := range n {
 		name := string(rune('a' + i))
 		nd := c.add(name)
@@ -112,7 +111,7 @@ func (n *node) config() Config {
 	}
 	return Config{
 		Memory: n.memory, Node: n.name, Incarnation: n.life, Fabric: n.fabric,
-		Timing: timing, Clock: n.clock, Log: testLog(n.name), rules: n.c.rules,
+		Timing: timing, Clock: n.clock, Log: testLog(n.name),
 	}
 }
 

@@ -124,10 +124,6 @@ func (s *Store) leadershipChanged(won bool) {
 		s.gate.wakeWaiting() // release the messages that the gate holds back for this leader
 		return
 	}
-	if s.cfg.rules.noBarrier {
-		s.barrierPassed(own.term)
-		return
-	}
 	go s.passBarrier(own)
 }
 

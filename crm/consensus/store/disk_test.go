@@ -168,7 +168,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 // A disk that fills up takes the node out of service with that reason, not with a panic.
 func TestFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		full := c.dc()
 		full.memory.Fill(true)
 		full.Propose(t.Context(), set("x", "1"))
@@ -194,7 +194,7 @@ func TestFullDisk(t *testing.T) {
 // An entry this version does not know stops the node before its CIB differs.
 func TestUnknownEntryStopsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 1, rules{})
+		c := grow(t, 1)
 		n := c.dc()
 		_, err := n.commit(t.Context(), raft.Log{Data: []byte("\xffnot an entry")})
 		if err != nil {

@@ -27,10 +27,8 @@ func (s *Store) HandOver(ctx context.Context) error {
 	if len(s.voterIDs()) < 2 {
 		return errors.New("cannot hand over the DC role: no other node has a vote, so none can become the DC")
 	}
-	if !s.cfg.rules.keepMark {
-		if err := s.mark(ctx, ""); err != nil {
-			return fmt.Errorf("cannot hand over the DC role: %w", err)
-		}
+	if err := s.mark(ctx, ""); err != nil {
+		return fmt.Errorf("cannot hand over the DC role: %w", err)
 	}
 	resume, err := s.pauseProposals(ctx)
 	if err != nil {

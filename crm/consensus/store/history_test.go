@@ -18,7 +18,7 @@ import (
 
 func TestHistorySurvivesRestartsAndSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		for i := range 20 {
 			c.dc().must(set("x", fmt.Sprint(i)))
 		}

@@ -12,31 +12,22 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// Six ways in which hashicorp/raft's own timers let two nodes lead at once. Each test
-// shows that the gate closes the hole, and that the hole is open with its rule
-// switched off: a test that cannot fail proves nothing.
+// Six ways in which hashicorp/raft's own timers let two nodes lead at once. Each test shows that the gate closes the
+// hole. integration/mutants removes the rule against it, and expects the test to fail.
 
-// hole runs a test with the rule and without it.
-func hole(t *testing.T, off rules, test func(t *testing.T, r rules) (open bool)) {
-	for _, c := range []struct {
-		name  string
-		rules rules
-		open  bool
-	}{{"with the rule", rules{}, false}, {"without the rule", off, true}} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				if open := test(t, c.rules); open != c.open {
-					t.Errorf("the hole is open: %v, want %v", open, c.open)
-				}
-			})
-		})
-	}
+// hole runs a test in virtual time, and fails if the test finds its hole open.
+func hole(t *testing.T, test func(t *testing.T) (open bool)) {
+	synctest.Test(t, func(t *testing.T) {
+		if test(t) {
+			t.Error("the hole is open")
+		}
+	})
 }
 
 // ensemble is one real voter, c, whose peers a and b do what the test says.
-func ensemble(t *testing.T, r rules) (c *cluster, voter *node, a, b *actor) {
+func ensemble(t *testing.T) (c *cluster, voter *node, a, b *actor) {
 	t.Helper()
-	c = newCluster(t, r)
+	c = newCluster(t)
 	voter = c.add("c")
 	a, b = newActor(c, "a"), newActor(c, "b")
 	seed(t, voter, a, b)
@@ -145,8 +136,8 @@ func (n *node) target() raft.ServerAddress {
 
 // Hole 1: a restarted voter has forgotten its leader and votes at once.
 func TestHoleRestartedVoter(t *testing.T) {
-	hole(t, rules{noStartWait: true}, func(t *testing.T, r rules) bool {
-		_, voter, a, b := ensemble(t, r)
+	hole(t, func(t *testing.T) bool {
+		_, voter, a, b := ensemble(t)
 		a.serve(refuseAll)
 		b.serve(refuseAll)
 		time.Sleep(time.Second)
@@ -169,8 +160,8 @@ func TestHoleRestartedVoter(t *testing.T) {
 
 // Hole 2: TimeoutNow is obeyed from anyone, and its vote requests break every promise.
 func TestHoleTimeoutNow(t *testing.T) {
-	hole(t, rules{obeyTimeoutNow: true}, func(t *testing.T, r rules) bool {
-		_, voter, a, b := ensemble(t, r)
+	hole(t, func(t *testing.T) bool {
+		_, voter, a, b := ensemble(t)
 		a.serve(refuseAll)
 		b.serve(refuseAll)
 		time.Sleep(time.Second)
@@ -183,8 +174,8 @@ func TestHoleTimeoutNow(t *testing.T) {
 }
 
 func TestHoleTransferFlag(t *testing.T) {
-	hole(t, rules{transferFlag: true}, func(t *testing.T, r rules) bool {
-		_, voter, a, b := ensemble(t, r)
+	hole(t, func(t *testing.T) bool {
+		_, voter, a, b := ensemble(t)
 		a.serve(refuseAll)
 		b.serve(refuseAll)
 		time.Sleep(time.Second)
@@ -196,8 +187,8 @@ func TestHoleTransferFlag(t *testing.T) {
 // Hole 3: the heartbeat fast path answers the old leader while the vote for a new one
 // is being written.
 func TestHoleHeartbeatFastPath(t *testing.T) {
-	hole(t, rules{fastPath: true}, func(t *testing.T, r rules) bool {
-		_, voter, a, b := ensemble(t, r)
+	hole(t, func(t *testing.T) bool {
+		_, voter, a, b := ensemble(t)
 		a.serve(refuseAll)
 		b.serve(refuseAll)
 		time.Sleep(time.Second)
@@ -219,8 +210,8 @@ func TestHoleHeartbeatFastPath(t *testing.T) {
 // Hole 4: the leader counts an answer from its arrival, so it believes longer than
 // the voter who gave it.
 func TestHoleLateAnswer(t *testing.T) {
-	hole(t, rules{countArrival: true}, func(t *testing.T, r rules) bool {
-		_, leader, a, b := ensemble(t, r)
+	hole(t, func(t *testing.T) bool {
+		_, leader, a, b := ensemble(t)
 		var heard atomic.Int64 // when the voters last heard the leader, in nanoseconds
 		late := func(command any) any {
 			switch q := command.(type) {
@@ -257,30 +248,28 @@ func TestHoleLateAnswer(t *testing.T) {
 
 // Hole 5: a leader whose disk hangs goes on with its heartbeats, and nobody replaces it.
 func TestHoleHungDisk(t *testing.T) {
-	for _, off := range []rules{{noStall: true}, {noStall: true, pipeline: true}} {
-		hole(t, off, func(t *testing.T, r rules) bool {
-			c := grow(t, 3, r)
-			time.Sleep(2 * time.Second)
-			old := c.dc()
-			old.memory.Hang(true)
-			go old.Propose(t.Context(), set("x", "1"))
-			for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
-				for _, n := range c.leased() {
-					if n.name != old.name {
-						return false
-					}
+	hole(t, func(t *testing.T) bool {
+		c := grow(t, 3)
+		time.Sleep(2 * time.Second)
+		old := c.dc()
+		old.memory.Hang(true)
+		go old.Propose(t.Context(), set("x", "1"))
+		for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			for _, n := range c.leased() {
+				if n.name != old.name {
+					return false
 				}
 			}
-			return true
-		})
-	}
+		}
+		return true
+	})
 }
 
 // Hole 6: a voter that lost its store votes twice in one term under its old id.
 func TestHoleAmnesia(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			_, voter, a, b := ensemble(t, rules{})
+			_, voter, a, b := ensemble(t)
 			a.serve(refuseAll)
 			b.serve(refuseAll)
 			time.Sleep(time.Second)

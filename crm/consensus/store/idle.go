@@ -45,7 +45,7 @@ const (
 // answerLocally fakes the peer's answer to a message that has nothing new for that peer. It first holds the message back for a
 // while, because raft sends the next one soon after an answer. It returns false if the message must really be sent.
 func (g *gate) answerLocally(id raft.ServerID, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) bool {
-	if len(q.Entries) > 0 || g.rules.sendAll {
+	if len(q.Entries) > 0 {
 		return false
 	}
 	if !g.upToDate(id, q) || !g.waitUntilNeeded(q) || !g.upToDate(id, q) { // the peer may fall silent during the wait

@@ -12,7 +12,7 @@ import (
 // answered in their name; what is new to them goes out.
 func TestQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		g := dc.gate
 		time.Sleep(time.Second)
@@ -58,7 +58,7 @@ func TestQuiet(t *testing.T) {
 // committed; a quiet leader sends it all the same.
 func TestQuietRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		time.Sleep(time.Second)
 		for _, n := range c.running() {
@@ -84,7 +84,7 @@ func TestQuietRestart(t *testing.T) {
 // TestQuietTimers: a quiet leader's heartbeats wait in the gate for the next beat, never for a timer of raft's.
 func TestQuietTimers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		time.Sleep(time.Second + time.Millisecond/2) // between the beats
 		for range time.Second / time.Millisecond {
@@ -101,7 +101,7 @@ func TestQuietTimers(t *testing.T) {
 func TestHeartbeatHangsOnADeadLink(t *testing.T) {
 	for phase := range time.Duration(8) {
 		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, 3, rules{})
+			c := grow(t, 3)
 			dc := c.dc()
 			term, timing := dc.raft.CurrentTerm(), dc.cfg.Timing
 			time.Sleep(time.Second + phase*timing.Beat/4)

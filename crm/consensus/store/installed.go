@@ -19,7 +19,7 @@ type position struct{ index, term uint64 }
 // crash.
 func (s *Store) adoptSnapshot() error {
 	end, err := s.snapshotEnd()
-	if err != nil || end.index == 0 || s.cfg.rules.keepStaleLog {
+	if err != nil || end.index == 0 {
 		return err
 	}
 	s.gate.snapshotEnd.Store(&end)

@@ -21,8 +21,8 @@ type script struct {
 	leader *actor
 }
 
-func newScript(t *testing.T, r rules) script {
-	_, voter, a, b := ensemble(t, r)
+func newScript(t *testing.T) script {
+	_, voter, a, b := ensemble(t)
 	a.serve(refuseAll)
 	b.serve(refuseAll)
 	return script{t, voter, a}
@@ -92,24 +92,23 @@ func (s script) entriesOf(term uint64) (n int) {
 
 // Hole 7: entries that were never committed outlive a snapshot, whether they end before it, with it or after it.
 func TestHoleStaleLog(t *testing.T) {
-	for name, install := range map[string]func(script, rules){
-		"running":            func(s script, _ rules) { s.install() },
-		"sent twice":         func(s script, _ rules) { s.install(); s.install() },
-		"crash after answer": func(s script, _ rules) { s.install(); s.restart() },
-		"crash before answer": func(s script, r rules) {
-			s.voter.c.rules = rules{keepStaleLog: true} // leaves the disk as such a crash does
-			s.restart()
+	for name, install := range map[string]func(script){
+		"running":            func(s script) { s.install() },
+		"sent twice":         func(s script) { s.install(); s.install() },
+		"crash after answer": func(s script) { s.install(); s.restart() },
+		"crash before answer": func(s script) {
+			// Skipping what the store does before it answers leaves the disk as such a crash does.
+			s.voter.gate.snapshotAnswered = func(r raft.RPCResponse) raft.RPCResponse { return r }
 			s.install()
-			s.voter.c.rules = r
 			s.restart()
 		},
 	} {
 		for _, last := range []uint64{9, 10, 20} {
 			t.Run(fmt.Sprint(name, " with a log up to ", last), func(t *testing.T) {
-				hole(t, rules{keepStaleLog: true}, func(t *testing.T, r rules) bool {
-					s := newScript(t, r)
+				hole(t, func(t *testing.T) bool {
+					s := newScript(t)
 					s.mustAppend(position{1, 1}, position{last, 2}, 0)
-					install(s, r)
+					install(s)
 					s.appends(snapshotAt, snapshotAt, 15)
 					s.wantX("")
 					if !s.appends(snapshotAt, position{12, 3}, 15) {
@@ -125,8 +124,8 @@ func TestHoleStaleLog(t *testing.T) {
 
 // Hole 7 again: the stale entries came after the snapshot, so the log lacks the entry before them.
 func TestHoleStaleEntriesAfterSnapshot(t *testing.T) {
-	hole(t, rules{keepStaleLog: true}, func(t *testing.T, r rules) bool {
-		s := newScript(t, r)
+	hole(t, func(t *testing.T) bool {
+		s := newScript(t)
 		s.install()
 		s.mustAppend(snapshotAt, position{20, 3}, 0)
 		return !s.appends(snapshotAt, position{12, 4}, 12)
@@ -137,7 +136,7 @@ func TestSnapshotKeepsAcknowledgedEntries(t *testing.T) {
 	last := position{20, 3}
 	for _, prev := range []position{{1, 1}, snapshotAt} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScript(t, rules{})
+			s := newScript(t)
 			if prev == snapshotAt {
 				s.install()
 			}

@@ -18,7 +18,7 @@ import (
 
 func TestProposeOnAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		for _, n := range c.running() {
 			if n.name == dc.name {
@@ -47,7 +47,7 @@ func TestProposeOnAFollower(t *testing.T) {
 // does not know what became of its last entry.
 func TestCutOffDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		old := c.dc()
 		next := old.DC().Next
 		c.net.Isolate(old.addr())
@@ -83,7 +83,7 @@ func TestCutOffDC(t *testing.T) {
 
 func TestHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		for range 5 {
 			old := c.dc()
 			term := old.DC().Term
@@ -118,7 +118,7 @@ func TestHandOver(t *testing.T) {
 // be under way then, or nobody has the whole log.
 func TestHandOverUnderChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		for range 20 {
 			dc := c.dc()
 			var changes sync.WaitGroup
@@ -137,7 +137,7 @@ func TestHandOverUnderChanges(t *testing.T) {
 // The voters were released, but no other node can take over: there is a DC again after an election.
 func TestHandOverWithoutASuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		old := c.dc()
 		for _, n := range c.running() {
 			if n.name != old.name {
@@ -157,7 +157,7 @@ func TestHandOverWithoutASuccessor(t *testing.T) {
 // If only some voters were released, the leader must end its term all the same.
 func TestHandOverHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 5, rules{})
+		c := grow(t, 5)
 		old := c.dc()
 		term := old.DC().Term
 		for _, n := range c.running() {
@@ -181,7 +181,7 @@ func TestHandOverHalfDone(t *testing.T) {
 
 func TestHandOverAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 1, rules{})
+		c := grow(t, 1)
 		if err := c.dc().HandOver(t.Context()); err == nil {
 			t.Error("the hand-over succeeded although nobody could take over")
 		}
@@ -192,60 +192,56 @@ func TestHandOverAlone(t *testing.T) {
 // A DC that gave its own services a right helps no other candidate for a promise, not
 // even one that was asked to hurry.
 func TestDCIsBoundToItself(t *testing.T) {
-	for _, r := range []rules{{}, {votesAsDC: true}} {
-		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, 3, r)
-			dc := c.dc()
-			ask := func() bool {
-				q := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("x/1")}, Term: dc.raft.CurrentTerm() + 1, LeadershipTransfer: true}
-				rpc := &raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)}
-				passed := dc.gate.vote(rpc, q)
-				if passed { // raft's part
-					rpc.Respond(&raft.RequestVoteResponse{}, nil)
-					synctest.Wait()
-				}
-				return passed
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		dc := c.dc()
+		ask := func() bool {
+			q := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("x/1")}, Term: dc.raft.CurrentTerm() + 1, LeadershipTransfer: true}
+			rpc := &raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)}
+			passed := dc.gate.vote(rpc, q)
+			if passed { // raft's part
+				rpc.Respond(&raft.RequestVoteResponse{}, nil)
+				synctest.Wait()
 			}
-			dc.LeaseEnd(dc.raft.CurrentTerm())
-			if got := ask(); got != r.votesAsDC {
-				t.Errorf("%+v: helped %v", r, got)
+			return passed
+		}
+		dc.LeaseEnd(dc.raft.CurrentTerm())
+		if ask() {
+			t.Error("the DC has helped another candidate")
+		}
+		for _, n := range c.running() {
+			if n.name != dc.name {
+				n.crash()
 			}
-			for _, n := range c.running() {
-				if n.name != dc.name {
-					n.crash()
-				}
-			}
-			time.Sleep(dc.cfg.Timing.Promise)
-			if !ask() {
-				t.Error("bound for longer than a promise after its last answered request")
-			}
-		})
-	}
+		}
+		time.Sleep(dc.cfg.Timing.Promise)
+		if !ask() {
+			t.Error("bound for longer than a promise after its last answered request")
+		}
+	})
 }
 
 // The voters are released before P, so its successor must not take a DC that hands over for one
 // whose services end F after the election.
 func TestHandOverTakesTheMarkBack(t *testing.T) {
-	for _, r := range []rules{{}, {keepMark: true}} {
-		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, 3, r)
-			old := c.dc()
-			if err := old.MarkDC(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if err := old.HandOver(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if f := c.dc().DC().Former; (f != "") != r.keepMark {
-				t.Errorf("%+v: the successor takes %q for a former DC that fell silent", r, f)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		old := c.dc()
+		if err := old.MarkDC(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := old.HandOver(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if f := c.dc().DC().Former; f != "" {
+			t.Errorf("the successor takes %q for a former DC that fell silent", f)
+		}
+	})
 }
 
 func TestFormerDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		for _, marked := range []bool{true, false, true} {
 			old := c.dc()
 			if marked {
@@ -287,7 +283,7 @@ func TestFormerDC(t *testing.T) {
 
 func TestMembership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		d := c.add("d")
 		d.start(nil)
 		c.join(d)
@@ -387,7 +383,7 @@ func TestNextChange(t *testing.T) {
 // One survivor of three begins again, with everything it had; the others join again.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		c.dc().must(set("x", "1"))
 		c.settle()
 		for _, n := range c.running() {

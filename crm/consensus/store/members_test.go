@@ -14,7 +14,7 @@ import (
 // Two renumbered machines have swapped their addresses. They report that one after the other, so for a while both have the same.
 func TestAddressesAreSwapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc, b := c.dc(), c.nodes["b"]
 		for _, move := range [][2]*node{{b, c.nodes["c"]}, {c.nodes["c"], b}} {
 			id, addr := move[0].ID(), move[1].addr()
@@ -39,7 +39,7 @@ func TestAddressesAreSwapped(t *testing.T) {
 // A voter that answers datagrams and takes no log would leave the new configuration uncommitted, and every change after it.
 func TestRemovalNeedsVotersThatTakeTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		c.net.Impair("c:1", fabric.NoStreams)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

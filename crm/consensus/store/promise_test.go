@@ -27,7 +27,7 @@ func TestChangedDetectionHoldsTheLease(t *testing.T) {
 	} {
 		for _, cut := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond, 5 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
-				cl := grow(t, 3, rules{})
+				cl := grow(t, 3)
 				for _, name := range []string{"a", "b", "c"} {
 					n := cl.nodes[name]
 					n.detect(c.from)
@@ -110,7 +110,7 @@ func TestPromiseLastsAsTheLeaderNeedsIt(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, rules{})
+			c := newCluster(t)
 			voter, a, b := c.add("c"), newActorOf(c, "a", slow), newActor(c, "b")
 			seed(t, voter, a, b)
 			voter.start(nil)
@@ -134,7 +134,7 @@ func TestPromiseLastsAsTheLeaderNeedsIt(t *testing.T) {
 // A datagram is answered by who could keep the promise through a restart: the term and the length are on its disk.
 func TestPromiseByDatagramIsOnDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, voter, a, b := ensemble(t, rules{})
+		_, voter, a, b := ensemble(t)
 		a.serve(refuseAll)
 		b.serve(refuseAll)
 		time.Sleep(time.Second)
@@ -161,7 +161,7 @@ func TestPromiseByDatagramIsOnDisk(t *testing.T) {
 func TestPledgeOfAnEarlierRelease(t *testing.T) {
 	for _, heard := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, rules{})
+			c := newCluster(t)
 			voter, a, b := c.add("c"), newActor(c, "a"), newActor(c, "b")
 			seed(t, voter, a, b)
 			voter.memory.store.SetUint64(keyPromise, 0)

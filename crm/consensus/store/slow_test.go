@@ -10,7 +10,7 @@ import (
 // and a leader that gave up would send the same one again for ever.
 func TestSnapshotToASlowNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 2, rules{})
+		c := grow(t, 2)
 		dc := c.dc()
 		short := dc.raft.ReloadableConfig()
 		short.TrailingLogs = 1

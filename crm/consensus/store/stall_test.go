@@ -9,7 +9,7 @@ import (
 // The others would give way to a candidate that cannot write its term.
 func TestStalledVoterIsNoCandidate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := grow(t, 1, rules{}).dc()
+		n := grow(t, 1).dc()
 		n.TolerateStalls(true)
 		time.Sleep(time.Second)
 		before := n.gate.mayCampaign()

@@ -43,8 +43,6 @@ type Config struct {
 	// Applied is called for every entry, one after the other, whereas [Store.Snapshot] may leave some out. It must
 	// return at once, because no other entry is applied meanwhile. It may be nil.
 	Applied func(Applied)
-
-	rules rules // safety rules of the gate that tests switch off
 }
 
 // Applied is an entry of the log with the CIB before and after it; they are the same when it has changed nothing.
@@ -263,7 +261,7 @@ func isStoreError(err error) bool {
 
 // stalled reports whether a write to the disk hangs (rule D2).
 func (s *Store) stalled() bool {
-	return !s.cfg.rules.noStall && s.disk.stalled() > s.cfg.Timing.Stall
+	return s.disk.stalled() > s.cfg.Timing.Stall
 }
 
 // ID is this node's raft id.

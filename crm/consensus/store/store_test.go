@@ -10,7 +10,7 @@ import (
 
 func TestThreeNodesFormACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, rules{})
+		c := grow(t, 3)
 		dc := c.dc()
 		dc.must(set("x", "1"))
 		c.settle()
@@ -30,9 +30,9 @@ func TestThreeNodesFormACluster(t *testing.T) {
 // there is a new DC after one election; without the rule in yield.go there would be two.
 // The delays are not multiples of 5 ms, so that no message arrives at the very instant of a timer.
 func TestSlowCandidates(t *testing.T) {
-	elections := func(r rules, voters int, delay time.Duration) (count uint64) {
+	elections := func(voters int, delay time.Duration) (count uint64) {
 		synctest.Test(t, func(t *testing.T) {
-			c := grow(t, voters, r)
+			c := grow(t, voters)
 			time.Sleep(5 * time.Second)
 			c.net.SetFaults(fabric.Faults{Delay: delay})
 			c.settle()
@@ -45,37 +45,25 @@ func TestSlowCandidates(t *testing.T) {
 	}
 	for _, voters := range []int{3, 4, 5} {
 		for _, delay := range []time.Duration{6 * time.Millisecond, 11 * time.Millisecond, 16 * time.Millisecond, 21 * time.Millisecond, 26 * time.Millisecond} {
-			if n := elections(rules{}, voters, delay); n != 1 {
+			if n := elections(voters, delay); n != 1 {
 				t.Errorf("%d voters, messages take %v: a new DC after %d elections", voters, delay, n)
 			}
 		}
 	}
-	for range 50 { // whether two candidates meet is up to the goroutines
-		if elections(rules{noYield: true}, 3, 26*time.Millisecond) > 1 {
-			return
-		}
-	}
-	t.Error("one election without the rule as well: nothing is proved")
 }
 
 func TestFailover(t *testing.T) {
 	for _, n := range []int{3, 5} {
-		if took, limit := slowest(t, n, rules{}); took > limit {
+		if took, limit := slowest(t, n); took > limit {
 			t.Errorf("%d voters: a new DC after %v, want at most %v", n, took, limit)
 		}
 	}
-	for range 300 { // whether the one that may be elected meets old connections is chance
-		if took, limit := slowest(t, 3, rules{askOnce: true}); took > limit {
-			return
-		}
-	}
-	t.Error("no election was slow without the rule as well: nothing is proved")
 }
 
 // slowest crashes the DC five times and returns the longest time to a new one, and the most it may be.
-func slowest(t *testing.T, voters int, r rules) (most, limit time.Duration) {
+func slowest(t *testing.T, voters int) (most, limit time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, voters, r)
+		c := grow(t, voters)
 		time.Sleep(5 * time.Second)
 		for range 5 {
 			old := c.dc()

@@ -21,7 +21,6 @@ import (
 type Mesh struct {
 	wire    Wire
 	name    string
-	rules   rules
 	onBeats atomic.Pointer[func([]Datagram)] // the function given to Serve
 	changed chan struct{}                    // see [Mesh.Changed]
 	ctx     context.Context                  // ends with Close
@@ -59,20 +58,12 @@ type MeshOptions struct {
 	// Own are this node's addresses, at least one. Peers are those of the other nodes, as they were known last.
 	Own   []string
 	Peers map[string][]string
-
-	rules rules
-}
-
-// rules are what a simulation may switch off, to check that it notices the missing rule. The zero value keeps all of them.
-type rules struct {
-	oneLink bool // beats take only the best link
-	anyRun  bool // beats count whichever machine has sent them
 }
 
 // OpenMesh begins to use a Wire. The caller must call Close at the end, which closes the Wire too.
 func OpenMesh(w Wire, o MeshOptions) *Mesh {
 	m := &Mesh{
-		wire: w, name: o.Name, rules: o.rules, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
+		wire: w, name: o.Name, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
 		peers: map[string]*peer{}, byHash: map[uint32]*peer{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -225,7 +216,7 @@ func (m *Mesh) Send(node string, ch Channel, payload []byte) error {
 	var links []*link
 	if p := m.peers[node]; p != nil {
 		links = p.links
-		if ch != ChannelBeat || m.rules.oneLink {
+		if ch != ChannelBeat {
 			links = p.ranked()[:1]
 		}
 	}
@@ -285,7 +276,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 	}
 	p.noteReceived(d.Sender, now)
 	l := p.linkFrom(d.Addr)
-	if d.Sender.Run != p.run && l == nil && !m.rules.anyRun {
+	if d.Sender.Run != p.run && l == nil {
 		return false // if it is the member after a restart, its probes will show that
 	}
 	d.From = p.name

@@ -142,7 +142,6 @@ type HeartbeatReport struct {
 	SinceElection, SinceStall time.Duration
 	Voters                    quorum.Voters
 	DetectWithin, Beat        time.Duration
-	NoSecondCheck             bool // skips the second check before fencing; only for tests of that rule
 }
 
 // LeaseWithheld reports that no fence device can reach the target. It gets no more leases, so that its watchdog resets

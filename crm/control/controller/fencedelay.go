@@ -118,7 +118,7 @@ func (c *Controller) nextFenceStage(p *pendingFence, h HeartbeatReport) fenceSta
 		p.until = c.now.Add(firstBeatTimeout)
 	case p.stage == awaitingMajority: // the first beats of the others may be on their way
 		p.until = c.now.Add(h.DetectWithin)
-	case !p.ForSilence || h.NoSecondCheck || !c.silenceIsAmbiguous(p.Target, h):
+	case !p.ForSilence || !c.silenceIsAmbiguous(p.Target, h):
 		return readyToFence
 	default:
 		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", p.Target)

@@ -54,19 +54,18 @@ func (s State) Actions(f Facts) Actions {
 
 // mayFence reports whether the machine fences when it is its turn.
 func (s State) mayFence(f Facts) bool {
-	armed := f.Armed || f.DisabledRule == ArmedFences
-	return s.Apart() && f.Fencing && armed && !f.cutOff()
+	return s.Apart() && f.Fencing && f.Armed && !f.cutOff()
 }
 
 // shouldBeArmed reports whether the machine should be armed in this state (rules P2 and P5).
 func (s State) shouldBeArmed(f Facts) bool {
 	switch s {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
-		return f.Armed && f.DisabledRule == DisarmFirst
+		return false
 	case Alone:
 		return f.Armed || f.Covered
 	case Newcomer:
-		peerStays := (f.Current && !f.Peer.Sole()) || f.DisabledRule == ArmOnEcho
+		peerStays := f.Current && !f.Peer.Sole()
 		return f.VoteRole == Voter && f.Covered && f.Contact == InTouch && peerStays
 	case Meeting:
 		return f.Armed && !f.peerIsOnlyVoter()

@@ -12,7 +12,7 @@ func TestNewcomerHoldsUntilItCanHaveALease(t *testing.T) {
 	o.VoteRole, o.PeerHeartbeat.State = Nonvoter, Inviting
 	o.Armed, o.Leased = false, false
 	o.Settings.Takeover = Addresses
-	m, _ := Start(timing, Nonvoter, false, AllRules)
+	m, _ := Start(timing, Nonvoter, false)
 	m.Step(0, o)
 	o.Dirty = true
 	m.Step(0, o)

@@ -119,7 +119,7 @@ func (w *world) step(i int, f Facts) {
 	}
 }
 
-func (w world) moves(without Rule) (all []move) {
+func (w world) moves() (all []move) {
 	for i := range 2 {
 		me, peer := w.m[i], w.m[1-i]
 		try := func(when bool, what string, do func(w *world, me, peer *machine)) {
@@ -131,7 +131,6 @@ func (w world) moves(without Rule) (all []move) {
 			}
 		}
 		step := func(what string, f Facts) {
-			f.DisabledRule = without
 			try(me.on, what, func(w *world, _, _ *machine) { w.step(i, f) })
 		}
 		leads := me.on && me.voteRole == OnlyVoter && !me.state.Disconnected()
@@ -149,25 +148,25 @@ func (w world) moves(without Rule) (all []move) {
 		try(me.on && me.wire.sent, "hears a pulse and acts on it", func(w *world, me, _ *machine) {
 			me.wire.boot = max(me.wire.boot, me.last.boot)
 			me.last, me.wire = me.wire, modelHeartbeat{}
-			w.step(i, Facts{Contact: InTouch, DisabledRule: without})
+			w.step(i, Facts{Contact: InTouch})
 		})
 		try(me.on && !me.wanted, "disarms", func(_ *world, me, _ *machine) { me.armed = false })
 		try(me.state == Proven && me.voteRole != OnlyVoter, "goes alone", func(w *world, me, _ *machine) {
 			if me.voteRole, me.promoting = OnlyVoter, false; me.proof && int(w.record) == 1-i {
 				w.record = -1
 			}
-			w.step(i, Facts{DisabledRule: without})
+			w.step(i, Facts{})
 		})
 
 		try(me.mayFence && me.fence == noShot && peer.boot == 0, "asks the device", func(_ *world, me, _ *machine) { me.fence, me.known = ordered, me.last.boot })
 		try(me.fence == ordered && peer.boot == 0, "has its peer switched off", func(w *world, me, _ *machine) { me.fence = hit; w.powerOff(1 - i) })
 		try(me.fence != noShot, "gets an error from the device", func(_ *world, me, _ *machine) { me.fence, me.known = noShot, 0 })
 		try(me.fence == hit, "gets the device's word", func(w *world, me, _ *machine) {
-			valid := me.last.boot <= me.known || without == VoidProof
+			valid := me.last.boot <= me.known
 			me.fence, me.known = noShot, 0
-			w.step(i, Facts{Fenced: valid, DisabledRule: without})
+			w.step(i, Facts{Fenced: valid})
 		})
-		try(me.on && !peer.on && me.knows && peer.voteRole != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{Confirmed: true, DisabledRule: without}) })
+		try(me.on && !peer.on && me.knows && peer.voteRole != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{Confirmed: true}) })
 
 		try(leads, "acknowledges a change", func(_ *world, _, peer *machine) { peer.knows = false })
 		try(leads && follows, "sends its log", func(_ *world, me, peer *machine) {
@@ -183,7 +182,7 @@ func (w world) moves(without Rule) (all []move) {
 			me.runs, w.record, peer.last.boot = true, int8(i), me.boot // the log has its boot before any order
 		})
 		try(orders && int(w.record) == i, "stops the resource", func(w *world, me, _ *machine) { me.runs, w.record = false, -1 })
-		try(me.state.Apart() && (me.own || without == OwnOnly), "restarts the resource", func(_ *world, me, _ *machine) { me.runs = true })
+		try(me.state.Apart() && me.own, "restarts the resource", func(_ *world, me, _ *machine) { me.runs = true })
 		try(me.state == Meeting && me.last.state == Alone, "stops everything", func(_ *world, me, _ *machine) { me.runs = false })
 
 		try(!me.on, "boots", func(_ *world, me, _ *machine) { me.on = true; me.boot++ })
@@ -212,7 +211,7 @@ func (w world) broken() string {
 
 // explore visits every world, nearest first. It returns how many there are, and the shortest story that breaks a claim or after which the
 // two never come together again by themselves.
-func explore(has parts, faults int8, without Rule) (int, string) {
+func explore(has parts, faults int8) (int, string) {
 	m := machine{on: true, state: Together, armed: true, wanted: true, voteRole: Voter, knows: true, last: modelHeartbeat{true, Together, 0, true, true}}
 	type visit struct {
 		world
@@ -238,7 +237,7 @@ func explore(has parts, faults int8, without Rule) (int, string) {
 		if w.shared() && w.m[0].state == Together && w.m[1].state == Together {
 			good = append(good, at)
 		}
-		for _, m := range w.moves(without) {
+		for _, m := range w.moves() {
 			to, known := index[m.to]
 			if !known {
 				to, known = index[m.to.mirrored()]
@@ -282,36 +281,11 @@ func TestEveryOrderOfEvents(t *testing.T) {
 			if c.long && os.Getenv("SYSTOLE_LONG") == "" {
 				t.Skip("a long test: make verify-all runs it")
 			}
-			worlds, story := explore(c.has, c.faults, AllRules)
+			worlds, story := explore(c.has, c.faults)
 			if story != "" {
 				t.Fatal("\n" + story)
 			}
 			t.Logf("%d states", worlds)
-		})
-	}
-}
-
-func TestEachRuleIsNeeded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a slow test: make suites runs it")
-	}
-	for name, c := range map[string]struct {
-		rule   Rule
-		has    parts
-		faults int8
-	}{
-		"ArmedAccepts": {ArmedAccepts, departures, 2},
-		"VoidProof":    {VoidProof, devices, 0},
-		"DisarmFirst":  {DisarmFirst, devices | departures, 1},
-		"ArmOnEcho":    {ArmOnEcho, devices, 0},
-		"OwnOnly":      {OwnOnly, 0, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			worlds, story := explore(c.has, c.faults, c.rule)
-			if story == "" {
-				t.Errorf("without this rule nothing goes wrong in %d states", worlds)
-			}
-			t.Logf("%d states\n%s", worlds, story)
 		})
 	}
 }

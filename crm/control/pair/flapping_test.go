@@ -54,7 +54,7 @@ func TestWithdrawalNeedsASuccessorAndEnds(t *testing.T) {
 		o.Settings = c.settings
 		o.Runs.Active = 1
 		o.PeerHeartbeat.PeerFlaps = true
-		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m, _ := Start(lease.Default(), Voter, true)
 		if d := m.Step(0, o); d.Facts.Withdrawn != c.withdraws || d.State.Apart() != c.withdraws {
 			t.Errorf("%s: withdrawn is %v in the state %s", name, d.Facts.Withdrawn, d.State)
 		}

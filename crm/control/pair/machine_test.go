@@ -25,7 +25,7 @@ const never = time.Minute
 func after(n Names, change func(*Observation), made func(Decision) bool) time.Duration {
 	const pace = 10 * time.Millisecond
 	o := atRest(n)
-	m, _ := Start(lease.Default(), Voter, true, AllRules)
+	m, _ := Start(lease.Default(), Voter, true)
 	m.Step(0, o)
 	o.Contact, o.Leased = Silent, false
 	m.Step(0, o)
@@ -184,7 +184,7 @@ func TestArming(t *testing.T) {
 		o := atRest(eitherName[0])
 		o.Armed = false
 		change(&o)
-		m, _ := Start(lease.Default(), o.VoteRole, false, AllRules)
+		m, _ := Start(lease.Default(), o.VoteRole, false)
 		d := m.Step(0, o)
 		if shown := (Report{State: d.State, Facts: d.Facts}).Shown(); d.Actions.Arm != (lacks == "nothing") || shown != ShownJoining {
 			t.Errorf("a machine that lacks %s is %s, and arms: %v", lacks, shown, d.Actions.Arm)
@@ -222,7 +222,7 @@ func TestOusted(t *testing.T) {
 	} {
 		o := atRest(eitherName[0])
 		c.change(&o)
-		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m, _ := Start(lease.Default(), Voter, true)
 		if d := m.Step(0, o); d.State != c.want || !d.Actions.StopAll || d.Actions.Discard {
 			t.Errorf("%s: %v, %+v", name, d.State, d.Actions)
 		}
@@ -236,7 +236,7 @@ func TestOnlyVoterBootsBesideAnUnpairedPeer(t *testing.T) {
 		o.VoteRole, o.Armed = OnlyVoter, false
 		o.History.Fork, o.Survey.Addresses = 1, Unanswered
 		o.PeerHeartbeat.State, o.PeerHeartbeat.Busy = Unpaired, busy
-		m, _ := Start(lease.Default(), OnlyVoter, false, AllRules)
+		m, _ := Start(lease.Default(), OnlyVoter, false)
 		if first, later := m.Step(0, o), m.Step(never, o); first.State != Listening || !first.Actions.CheckRevoked || later.State != want {
 			t.Errorf("the peer is busy: %v; this machine is %v, and then %v", busy, first.State, later.State)
 		}

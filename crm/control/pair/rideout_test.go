@@ -109,7 +109,7 @@ func TestWhoFencesWhenWithARideOut(t *testing.T) {
 		o := atRest(eitherName[0])
 		o.Order, o.DeviceBusy = c.order, c.ordered
 		o.Order.RideOut = usualRideOut
-		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m, _ := Start(lease.Default(), Voter, true)
 		m.Step(0, o)
 		o.Contact, o.DeviceBusy = Silent, false
 		m.Step(lease.DefaultDetectWithin, o)
@@ -181,7 +181,7 @@ func TestStalledDisk(t *testing.T) {
 		"an error":    {rideOut: usualRideOut, want: 6 * time.Second},
 	} {
 		o := atRest(eitherName[0])
-		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m, _ := Start(lease.Default(), Voter, true)
 		m.Step(0, o)
 		o.Committed, o.Order.RideOut = false, c.rideOut
 		o.WriteAge, o.PeerHeartbeat.DiskHangs = c.own, c.peers
@@ -211,7 +211,7 @@ func TestOutageRightAfterAMeeting(t *testing.T) {
 	for pause, overslept := range map[time.Duration]bool{time.Second / 2: false, 5 * time.Second: true} {
 		o := atRest(eitherName[0])
 		o.Order.RideOut, o.EchoAge = usualRideOut, 10*time.Second
-		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m, _ := Start(lease.Default(), Voter, true)
 		m.state, o.MeetResult = Meeting, Settled
 		if d := m.Step(0, o); d.State != Together {
 			t.Fatalf("after the meeting: %s", d.State)

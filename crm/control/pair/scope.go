@@ -76,9 +76,6 @@ func (s State) Scope(base Scope, f Facts, dataWaitOver bool) Scope {
 	if s.takesVacant(f.Takeover) {
 		base.Vacancy = f.Vacancy
 	}
-	if f.DisabledRule == OwnOnly {
-		base.Takes = Everything
-	}
 	return base
 }
 

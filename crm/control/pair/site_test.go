@@ -115,7 +115,7 @@ func newSite(l layout) site {
 
 func (s *site) boot(i int) {
 	h := &s.hosts[i]
-	machine, first := Start(coarse, h.voteRole, false, AllRules)
+	machine, first := Start(coarse, h.voteRole, false)
 	machine.timing = &coarse
 	h.session = session{on: true, daemon: true, machine: machine, actions: first.Actions, unheard: s.longestUnheard()}
 	h.shot, h.history.Fresh = false, false

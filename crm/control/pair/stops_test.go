@@ -29,7 +29,7 @@ func TestHowLongStopsPutOffTheFencing(t *testing.T) {
 
 func TestOwnPauseIsNoFaultOfTheLog(t *testing.T) {
 	o := atRest(eitherName[0])
-	m, _ := Start(lease.Default(), o.VoteRole, true, AllRules)
+	m, _ := Start(lease.Default(), o.VoteRole, true)
 	m.Step(0, o)
 	o.Leased = false
 	if d := m.Step(12*time.Second, o); d.Facts.Stuck {

@@ -30,13 +30,6 @@ type Config struct {
 	Harmless func(resources.AgentID) bool
 	// Suicide resets this machine at once. With nil, all resources are stopped instead.
 	Suicide func(reason string)
-	Broken  Rules
-}
-
-// Rules are safety rules that a simulation may switch off, to check that it notices. Nothing but tests may set one.
-type Rules struct {
-	NoDeputy bool // nobody acts for a dead daemon
-	Once     bool // the enforcer acts once for each end of the lease, also if the policy becomes stricter afterwards
 }
 
 // Guard makes the kernel silence this node's addresses when the lease ends. Renew sets for how long from now they may go on
@@ -140,7 +133,7 @@ func (r *Permit) unsettled() bool {
 
 // fulfils reports whether having applied the policy done also satisfies policy. A stop satisfies every policy.
 func (r *Permit) fulfils(done, policy lease.Policy) bool {
-	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
+	return done == policy || done.Proves() || done != lease.NoPolicy && policy == lease.PolicyIgnore
 }
 
 // expired reports whether there has been a lease, and it is over. The caller holds the lock.

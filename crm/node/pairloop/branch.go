@@ -91,7 +91,7 @@ func (p *Loop) beforeEntry(e command.Entry) error {
 func (p *Loop) markDirty() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
-	if p.dirty() || p.cfg.DisabledRule == pair.ProbeAgain {
+	if p.dirty() {
 		return nil
 	}
 	if err := p.saveOwned(); err != nil {

@@ -57,8 +57,6 @@ type Config struct {
 	BeatNow      func()
 	Notify       func(pair.Report)
 	NotifyHiccup func(peer string, h pair.Hiccup)
-
-	DisabledRule pair.Rule // for tests
 }
 
 // Loop runs this machine's half of a pair. Make it with [New] before the store runs, and call [Loop.Run] once.
@@ -152,7 +150,7 @@ func New(cfg Config) *Loop {
 	p.peer, p.carried = peer, cfg.Marks.carried
 	p.stale = pair.NewStaleWatch(cfg.Store.LastIndex())
 	p.loadSegment()
-	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed, cfg.DisabledRule)
+	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed)
 	p.applyTransition(pair.Decision{}, p.decision)
 	return p
 }

@@ -26,8 +26,6 @@ type Facts struct {
 	Self  int
 	Comms []int   // the node IDs for which the kernel has an address (a "comm")
 	Local []Local // the lockspaces in the kernel
-
-	disabledRule string // tests switch off one rule to show that it is needed; "" in production
 }
 
 // Machine is what the cluster has recorded about one of its nodes.
@@ -134,7 +132,7 @@ func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) !
 
 // journalsLost reports whether this node's kernel would skip the journal of a dead member (L9).
 func (v view) journalsLost(space string) bool {
-	return v.member(space) && v.Space(space).Journals == Lost && v.disabledRule != "L9"
+	return v.member(space) && v.Space(space).Journals == Lost
 }
 
 // removeDeadNode deletes a node from the record once there is proof that its boot has ended (L2).
@@ -155,7 +153,7 @@ func (v view) removeDeadNode() Step {
 			why = "has rebooted"
 		case !configured:
 			why = "was removed from the cluster"
-		case m.Off && (m.Fenced != n.Fenced || v.disabledRule == "L2"):
+		case m.Off && m.Fenced != n.Fenced:
 			why = "was fenced"
 		default:
 			continue
@@ -205,7 +203,7 @@ func (v view) syncComms() Step {
 		return Step{}
 	}
 	for _, id := range v.Comms {
-		if v.Node(id).ID != 0 || v.disabledRule == "L3" {
+		if v.Node(id).ID != 0 {
 			continue // the node is still in the record
 		}
 		for _, l := range v.Local {
@@ -241,9 +239,9 @@ func (v view) advanceRounds() Step {
 func (v view) advanceRound(s Space, l Local) Step {
 	stage := s.Stage(v.me.ID)
 	stop := Step{Verb: Stop, Space: s.Name, Round: s.Round}
-	leaving := l.Unmounting && (!l.Withdrawn || v.disabledRule == "L7") // a withdrawn node may have a dirty journal, so it must be fenced
+	leaving := l.Unmounting && !l.Withdrawn // a withdrawn node may have a dirty journal, so it must be fenced
 	switch {
-	case leaving && !l.Halted && v.disabledRule != "L6":
+	case leaving && !l.Halted:
 		return stop
 	case leaving && len(s.Members) == 1 && v.ProposeFailed: // the last member need not wait for the log
 		return Step{Verb: Release, Space: s.Name}
@@ -255,12 +253,12 @@ func (v view) advanceRound(s Space, l Local) Step {
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
 	case stage == Recovered, v.journalsLost(s.Name): // the round is over for this node, or the node is waiting to be fenced
 		return Step{}
-	case l.Round != s.Round && v.disabledRule != "L8":
+	case l.Round != s.Round:
 		// The daemon has restarted. The previous one may have started the lockspace already, so begin a new round.
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
-	case len(s.Nodes(Asked)) > 0 && v.disabledRule != "L1": // wait until all members have stopped
+	case len(s.Nodes(Asked)) > 0: // wait until all members have stopped
 		return Step{}
-	case l.Halted || l.Round != s.Round:
+	case l.Halted:
 		return Step{Verb: Start, Space: s.Name, Members: s.Nodes()}
 	case l.Mounting:
 		return Step{Verb: Admit, Space: s.Name}
@@ -310,7 +308,7 @@ func (v view) register() Step {
 		return Step{} // already configured, or controld is not in use, or lockspaces still use the old ID
 	case v.me.ID != 0:
 		return Step{Verb: Configure, Node: v.me}
-	case v.disabledRule != "L4" && slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
+	case slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
 		return Step{} // wait until all members have removed this machine's old ID, which has the same address
 	}
 	return Step{Verb: Write, Record: v.withNode(Node{Name: v.Name, Boot: v.Boot, Addr: v.Addr, Fenced: v.Machines[v.Name].Fenced})}
@@ -328,7 +326,7 @@ func (v view) join() Step {
 			return Step{Verb: Write, Record: v.withRound(l.Name, []int{v.me.ID}), Space: l.Name}
 		case slices.ContainsFunc(s.Nodes(), func(id int) bool { return !v.Machines[v.Node(id).Name].Online }):
 			// Wait, because a new round would block all members until the offline one is back.
-		case s.Settled() || v.disabledRule == "L4":
+		case s.Settled():
 			return Step{Verb: Write, Record: v.withRound(l.Name, append(s.Nodes(), v.me.ID))}
 		}
 	}

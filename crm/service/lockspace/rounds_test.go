@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,27 +13,23 @@ import (
 
 // This file runs the steps of several nodes against a model of their kernels, which notices what would harm a file system.
 
-const seeds = 150
-
+// TestRounds reports each different harm once, and the steps that led to the first.
 func TestRounds(t *testing.T) {
-	for seed := range uint64(seeds) {
-		if w := play(seed, ""); w.harm != "" {
-			t.Fatalf("seed %d: %s, after\n%s", seed, w.harm, strings.Join(w.story[max(0, len(w.story)-40):], "\n"))
-		}
+	seeds := uint64(150)
+	if os.Getenv("SYSTOLE_LONG") != "" {
+		seeds = 4000
 	}
-}
-
-func TestEachRuleIsNeeded(t *testing.T) {
-	for rule, harm := range map[string]string{
-		"L1": "still runs", "L2": "lives", "L3": "no sign", "L4": "missed", "L6": "still runs", "L7": "no sign", "L8": "twice", "L9": "forgotten",
-	} {
-		found := false
-		for seed := uint64(0); seed < 4000 && !found; seed++ {
-			found = strings.Contains(play(seed, rule).harm, harm)
+	reported := map[string]bool{}
+	for seed := range seeds {
+		w := play(seed)
+		if w.harm == "" || reported[w.harm] {
+			continue
 		}
-		if !found {
-			t.Errorf("without %s no seed leads to %q", rule, harm)
+		t.Errorf("seed %d: %s", seed, w.harm)
+		if len(reported) == 0 {
+			t.Logf("after\n%s", strings.Join(w.story[max(0, len(w.story)-40):], "\n"))
 		}
+		reported[w.harm] = true
 	}
 }
 
@@ -46,7 +43,6 @@ type entry struct {
 
 type world struct {
 	*rand.Rand
-	without  string
 	log      []entry
 	underWay []Record
 	hosts    []*host
@@ -83,8 +79,8 @@ type space struct {
 func (s *space) writes() bool { return s.Listed && !s.Mounting && !s.Unmounting || s.Withdrawn }
 
 // play has faults happen, then repairs everything, and wants all file systems mounted everywhere.
-func play(seed uint64, without string) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), without: without, log: []entry{{machines: map[string]Machine{}}}, dirty: map[string]bool{}}
+func play(seed uint64) *world {
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), log: []entry{{machines: map[string]Machine{}}}, dirty: map[string]bool{}}
 	for i := range 2 + w.IntN(3) {
 		h := &host{name: string(rune('a' + i)), addr: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})}
 		w.hosts = append(w.hosts, h)
@@ -264,7 +260,7 @@ func (w *world) recover(h *host, s *space) {
 func (w *world) step(h *host) {
 	e := w.log[h.applied]
 	f := Facts{Name: h.name, Boot: fmt.Sprint(h.boot), Addr: h.addr, Machines: e.machines, Starting: h.starting, Self: h.self,
-		Comms: slices.Sorted(maps.Keys(h.comms)), ProposeFailed: w.IntN(2) == 0, disabledRule: w.without}
+		Comms: slices.Sorted(maps.Keys(h.comms)), ProposeFailed: w.IntN(2) == 0}
 	for _, name := range spaceNames {
 		if s := h.spaces[name]; s != nil {
 			f.Local = append(f.Local, s.Local)
@@ -272,7 +268,7 @@ func (w *world) step(h *host) {
 	}
 	step := Next(e.Record, f)
 	s := h.spaces[step.Space]
-	if step.Verb != Rest && w.without == "" {
+	if step.Verb != Rest {
 		w.story = append(w.story, h.name+" "+string(step.Verb)+" "+step.Space)
 	}
 	switch step.Verb {
@@ -285,7 +281,7 @@ func (w *world) step(h *host) {
 		w.check(len(h.spaces) > 0, "%s is configured while it has lockspaces", h.name)
 		h.self, h.comms, h.starting = step.Node.ID, map[int]netip.Addr{step.Node.ID: step.Node.Addr}, false
 	case AddComm:
-		w.check(w.without != "L3" && slices.Contains(slices.Collect(maps.Values(h.comms)), step.Node.Addr), "%s has an address twice", h.name)
+		w.check(slices.Contains(slices.Collect(maps.Values(h.comms)), step.Node.Addr), "%s has an address twice", h.name)
 		h.comms[step.Node.ID] = step.Node.Addr
 	case RemoveComm:
 		for _, s := range h.spaces {

@@ -1,0 +1,26 @@
+package mutants
+
+// nodeMutants remove the rules of crm/node and its leaseholder.
+var nodeMutants = []mutant{
+	{name: "an order has no end", test: provocation + "late_orders", edits: []edit{
+		{"crm/node/order.go", "m.Term, m.Beat); err != nil {",
+			"m.Term, m.Beat); err != nil && !errors.Is(err, lease.ErrStale) {"},
+	}},
+	{name: "a migration comes unannounced", test: provocation + "lost_moves",
+		edits: []edit{{"crm/node/arrival.go", "len(a.fabric.Peer(target).Links) == 0", "true"}}},
+	{name: "nobody acts for a dead daemon", test: provocation + "long_kills", edits: []edit{
+		{"crm/node/leaseholder/deputy.go", "if !ok || kept.End == 0", "if true || !ok || kept.End == 0"},
+	}},
+	{name: "a stricter policy is only promised", test: provocation + "a_stricter_policy",
+		edits: []edit{{"crm/node/leaseholder/permit.go", "NoPolicy && policy == lease.PolicyIgnore", "NoPolicy"}}},
+	{name: "a voter leaves with its vote", test: provocation + "voters_leave",
+		edits: []edit{{"crm/node/voters.go", "p.Leaving = r.Online && ", "p.Leaving = false && "}}},
+	{name: "nodes that fall silent together are fenced at once", test: "crm/node.TestNodesSilentAtOnceAreAskedAgain",
+		edits: []edit{{"crm/control/controller/fencedelay.go", "!c.silenceIsAmbiguous(p.Target, h)", "true"}}},
+	{name: "a lapsed DC fences at once", test: "crm/node.TestLapsedDCAsksAgain",
+		edits: []edit{{"crm/control/controller/fencedelay.go", "!c.silenceIsAmbiguous(p.Target, h)", "true"}}},
+	{name: "a lapsed DC forgets its grants", test: "crm/node.TestLapsedDCCountsItsOwnGrants", edits: []edit{
+		{"crm/node/heartbeater.go", "if h.term == h.dc.Term {\n\t\t// The DC lease had",
+			"if false {\n\t\t// The DC lease had"},
+	}},
+}
