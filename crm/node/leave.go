@@ -108,7 +108,7 @@ func (d *departure) Leave(ctx context.Context) error {
 // resign gives this machine's vote to its peer, in a two-node cluster. A DC hands its role over first; otherwise its lease would
 // end before the peer may lead. Call it only after the stops: the DC assumes that a silent machine without a vote runs nothing.
 func (d *departure) resign(ctx context.Context) {
-	if d.mode().SparesOne {
+	if d.mode().SurvivesOneLoss {
 		d.handOver(ctx)
 	}
 	d.vote.Resign(ctx)
@@ -187,7 +187,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		d.enter(staying)
 		d.vote.Stay()
 	}
-	if d.mode().SparesOne { // now, so that the role does not change hands while the resources start
+	if d.mode().SurvivesOneLoss { // now, so that the role does not change hands while the resources start
 		d.handOver(ctx)
 	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")

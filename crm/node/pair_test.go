@@ -789,7 +789,7 @@ func TestPairWhileTheDeviceFails(t *testing.T) {
 		c.world.change(func() { c.world.failOn["fence "+a.name] = resources.ErrGeneric })
 		a.powerOff()
 		c.stays("db")
-		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "stonith_admin --confirm "+a.name) || r.Failure == "" {
+		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "stonith_admin --confirm "+a.name) || r.FenceError == "" {
 			t.Errorf("b says: %s", r.Sentence())
 		}
 		c.world.change(func() { clear(c.world.failOn) })

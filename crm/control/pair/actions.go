@@ -8,46 +8,46 @@ package pair
 
 // Actions says what must be in effect now. crm/node/pairloop keeps a job running for as long as its field is set.
 type Actions struct {
-	Arm          bool  // record on disk that the machine is armed
-	Ignore       bool  // announce no-quorum-policy=ignore: resources keep running without the peer
-	Hold         Reach // which resources stop if the daemon dies, and so no longer renews its own lease
-	Withhold     bool  // send the peer no log entries yet (rule P12)
-	Survey       bool  // probe the network, to decide on a takeover
-	Precheck     bool  // probe the network in advance, while the peer is in contact
-	Ping         bool  // ping the tie-breakers; see [Ping]
-	Beacon       bool  // broadcast [Decision.Beacon]
-	Fence        bool  // make one attempt to fence the peer; clearing the field cancels it
-	AskPower     bool  // ask the fence devices for the [Power] state
-	Meet         bool  // negotiate the rejoin with the peer
-	CheckRevoked bool  // test whether the peer has revoked this node's certificate
-	Forget       bool  // delete this machine's resource history from the CIB, so that it is probed and no longer dirty
-	Force        bool  // kill the resources that the peer is about to take over, if they still run
-	StopAll      bool  // stop all resources here
-	Discard      bool  // delete this machine's log
+	Arm           bool  // record on disk that the machine is armed
+	IgnoreQuorum  bool  // announce no-quorum-policy=ignore: resources keep running without the peer
+	HeldLease     Reach // which resources stop if the daemon dies, and so no longer renews its own lease
+	WithholdLog   bool  // send the peer no log entries yet (rule P12)
+	Survey        bool  // probe the network, to decide on a takeover
+	Precheck      bool  // probe the network in advance, while the peer is in contact
+	Ping          bool  // ping the tie-breakers; see [Ping]
+	Beacon        bool  // broadcast [Decision.Beacon]
+	Fence         bool  // make one attempt to fence the peer; clearing the field cancels it
+	AskPower      bool  // ask the fence devices for the [Power] state
+	Meet          bool  // negotiate the rejoin with the peer
+	CheckRevoked  bool  // test whether the peer has revoked this node's certificate
+	ForgetHistory bool  // delete this machine's resource history from the CIB, so that it is probed and no longer dirty
+	KillGivenUp   bool  // kill the resources that the peer is about to take over, if they still run
+	StopAll       bool  // stop all resources here
+	DiscardLog    bool  // delete this machine's log
 }
 
 // Actions returns the actions of a state. The state must be stable: [State.After] does not change it for these facts.
 func (s State) Actions(f Facts) Actions {
-	outsideTheLog := s.Disconnected() || (s == Newcomer && (f.Dirty || f.JustClean))
+	outsideTheLog := s.Disconnected() || (s == Newcomer && (f.Dirty || f.RecentlyDirty))
 	aboutToArm := s == Newcomer && f.VoteRole == Voter
 	bootsAlone := s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
 	d := Actions{
-		Arm:          s.shouldBeArmed(f),
-		Ignore:       f.Armed || outsideTheLog || aboutToArm || s.isOnlyVoter(),
-		Withhold:     s == Listening || (s.isOnlyVoter() && !f.Compared),
-		Survey:       s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
-		Ping:         s.needsSoloRideOut(f),
-		Beacon:       f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
-		Precheck:     s == Together,
-		Fence:        s.mayFence(f) && f.Due,
-		Meet:         (s.Apart() || s == Meeting) && f.Contact == InTouch,
-		CheckRevoked: s != Unpaired && !s.mustStopAll() && f.peerIsAbsent(),
-		Forget:       f.Dirty && !s.Disconnected(),
-		StopAll:      s.mustStopAll(),
-		Discard:      s == Overruled && !f.Busy && f.peerIsOnlyVoter(),
+		Arm:           s.shouldBeArmed(f),
+		IgnoreQuorum:  f.Armed || outsideTheLog || aboutToArm || s.isOnlyVoter(),
+		WithholdLog:   s == Listening || (s.isOnlyVoter() && !f.HistoriesCompared),
+		Survey:        s.Apart() || s == Listening || bootsAlone || f.PeerMayBeCountingDown,
+		Ping:          s.needsSoloRideOut(f),
+		Beacon:        f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
+		Precheck:      s == Together,
+		Fence:         s.mayFence(f) && f.FenceNow,
+		Meet:          (s.Apart() || s == Meeting) && f.Contact == InTouch,
+		CheckRevoked:  s != Unpaired && !s.mustStopAll() && f.peerIsAbsent(),
+		ForgetHistory: f.Dirty && !s.Disconnected(),
+		StopAll:       s.mustStopAll(),
+		DiscardLog:    s == Overruled && !f.RunsServices && f.peerIsOnlyVoter(),
 	}
 	if s == Together || outsideTheLog {
-		d.Hold = f.Takeover
+		d.HeldLease = f.Takeover
 	}
 	return d
 }
@@ -63,10 +63,10 @@ func (s State) shouldBeArmed(f Facts) bool {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
 		return false
 	case Alone:
-		return f.Armed || f.Covered
+		return f.Armed || f.LogAllowsArming
 	case Newcomer:
-		peerStays := f.Current && !f.Peer.Sole()
-		return f.VoteRole == Voter && f.Covered && f.Contact == InTouch && peerStays
+		peerStays := f.PeerKnowsWeStay && !f.PeerState.Sole()
+		return f.VoteRole == Voter && f.LogAllowsArming && f.Contact == InTouch && peerStays
 	case Meeting:
 		return f.Armed && !f.peerIsOnlyVoter()
 	}

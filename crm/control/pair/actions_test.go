@@ -17,10 +17,10 @@ func TestNewcomerHoldsUntilItCanHaveALease(t *testing.T) {
 	o.Dirty = true
 	m.Step(0, o)
 	o.Dirty = false
-	if d := m.Step(3*timing.Beat, o).Actions; !d.Ignore || d.Hold != Addresses {
+	if d := m.Step(3*timing.Beat, o).Actions; !d.IgnoreQuorum || d.HeldLease != Addresses {
 		t.Errorf("it gives up before a DC can answer: %+v", d)
 	}
-	if d := m.Step(timing.NodeLease-3*timing.Beat, o).Actions; d.Ignore || d.Hold != Nothing {
+	if d := m.Step(timing.NodeLease-3*timing.Beat, o).Actions; d.IgnoreQuorum || d.HeldLease != Nothing {
 		t.Errorf("it holds for longer than a lease: %+v", d)
 	}
 }

@@ -33,7 +33,7 @@ func TestAuxiliaries(t *testing.T) {
 
 func TestAuxiliaryInMaintenanceDoesNotPinThePair(t *testing.T) {
 	c := onPaper(t, "a", "node c attributes needs-fencing=false maintenance=true\nproperty voting-nodes=data two-node-takeover=addresses")
-	if s := Configure(c.Root(), paperTime); s.Takeover != Addresses || s.Pinned {
+	if s := Configure(c.Root(), paperTime); s.Takeover != Addresses || s.FailoverMayBeBlocked {
 		t.Errorf("got %+v", s)
 	}
 }

@@ -59,7 +59,7 @@ type Exposure struct {
 	// Cable is the cable's device. Lost is the virtual IP that a cut would disconnect, and Kept one on another cable.
 	Cable, Lost, Kept string
 	Own, Peers        string // this machine's and the peer's address on the network of Kept; "" if unknown
-	Deaf              bool   // this machine has asked the peer for a test beacon, and none has arrived
+	BeaconMissing     bool   // this machine has asked the peer for a test beacon, and none has arrived
 }
 
 // Expose finds the weak spot of a machine, if any, given the cable of each cluster link and the devices of its virtual IPs.
@@ -96,7 +96,7 @@ func (r Report) Blocker(v *effective.View) Blocker {
 		return NeedsProof
 	case !s.Fencing && addressNeedsProof(v, s.Takeover):
 		return Tied
-	case r.Exposure.Deaf:
+	case r.Exposure.BeaconMissing:
 		return NoBeacons
 	}
 	return NoBlocker

@@ -84,9 +84,9 @@ func TestWhatMovesWhenAMachineGivesWay(t *testing.T) {
 
 func TestSenderOfABeaconIsNoProxy(t *testing.T) {
 	g := Segment{Proxies: map[string][]string{"vip": {"new"}}}.WithPeerInfo(NetInfo{MACs: []string{"old"}})
-	probes := []Probe{{IP: "vip", Peers: true, Asked: true, Responders: []Responder{{MAC: "new"}}}}
+	probes := []Probe{{IP: "vip", RunsOnPeer: true, Asked: true, Responders: []Responder{{MAC: "new"}}}}
 	before, after := g.Summarize(probes, Addresses), g.WithBeaconSender("new").Summarize(probes, Addresses)
-	if before.Addresses != Unanswered || after.Addresses != Answered {
-		t.Errorf("before the beacon %v, after it %v", before.Addresses, after.Addresses)
+	if before.PeerAddresses != Unanswered || after.PeerAddresses != Answered {
+		t.Errorf("before the beacon %v, after it %v", before.PeerAddresses, after.PeerAddresses)
 	}
 }

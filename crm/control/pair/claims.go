@@ -21,12 +21,12 @@ type Responder struct {
 type Probe struct {
 	ID, IP string // the resource's id, and its address
 	// Here: it runs on this machine. Peers: it runs on the peer. Unchecked: it has duplicate_check=off.
-	Here, Peers, Unchecked bool
+	RunsHere, RunsOnPeer, DuplicateCheckOff bool
 	// Used: either machine has run it since contact was lost. InBeacon: the peer's broadcasts say that the peer runs it.
 	Used, InBeacon bool
 	Asked          bool // false if the request could not be sent
 	Responders     []Responder
-	Pinged         bool // the address has answered a ping; see [Segment.NeedsPing]
+	AnswersPing    bool // the address has answered a ping; see [Segment.NeedsPing]
 }
 
 // NetInfo is what a machine sends its peer about its own network setup while the two are together.
@@ -47,7 +47,7 @@ type Segment struct {
 	// Proxies are, for each address, the third hosts that have answered while one of the two held it.
 	Proxies map[string][]string `json:"proxies"`
 	// Current is true if the peer has sent its MAC addresses to this run of the daemon.
-	Current bool `json:"-"`
+	PeerIsCurrent bool `json:"-"`
 	// Own has this machine's MAC addresses: one of its devices may answer another.
 	Own []string `json:"-"`
 	// Beacons has the source MAC addresses of the peer's beacons, which may include a device that is newer than Peer.
@@ -59,7 +59,7 @@ const maxProxies = 8
 // WithPeerInfo records the peer's MAC addresses, and removes them from the known proxies.
 func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 	g.Peer = peer.MACs
-	g.Current = len(peer.MACs) > 0
+	g.PeerIsCurrent = len(peer.MACs) > 0
 	kept := map[string][]string{}
 	for ip, macs := range g.Proxies {
 		kept[ip] = slices.DeleteFunc(slices.Clone(macs), g.isPeer)
@@ -72,7 +72,7 @@ func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 // and after the probe. proxied is true if a proxy has answered.
 func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	for _, s := range p.Responders {
-		isThirdHost := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
+		isThirdHost := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.RunsHere || g.PeerIsCurrent)
 		if isThirdHost {
 			g = g.withProxy(p.IP, s.MAC)
 		}
@@ -116,15 +116,15 @@ func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	case slices.Contains(g.Own, mac), slices.Contains(g.Proxies[p.IP], mac):
 		return false
 	}
-	risksData := reach == Everything && !p.Here
-	return risksData || (!g.Current && !p.Unchecked)
+	risksData := reach == Everything && !p.RunsHere
+	return risksData || (!g.PeerIsCurrent && !p.DuplicateCheckOff)
 }
 
 // claimant returns the MAC address whose answer counts as the peer's; "" if there is none.
 func (g Segment) claimant(p Probe, reach Reach) string {
 	for _, s := range p.Responders {
-		needsPing := s.Relayed || (p.Unchecked && !p.Here)
-		if g.mayBePeer(p, s.MAC, reach) && (p.Pinged || !needsPing) {
+		needsPing := s.Relayed || (p.DuplicateCheckOff && !p.RunsHere)
+		if g.mayBePeer(p, s.MAC, reach) && (p.AnswersPing || !needsPing) {
 			return s.MAC
 		}
 	}
@@ -134,32 +134,32 @@ func (g Segment) claimant(p Probe, reach Reach) string {
 // NeedsPing reports whether an answer would count as the peer's only if the address answered a ping as well.
 func (g Segment) NeedsPing(p Probe, reach Reach) bool {
 	pinged := p
-	pinged.Pinged = true
-	return !p.Here && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
+	pinged.AnswersPing = true
+	return !p.RunsHere && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
 }
 
 // Summarize fills in the address fields of a Survey. A probe that could not be sent says nothing about the peer.
 func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
-	s := Survey{Addresses: Unanswered}
+	s := Survey{PeerAddresses: Unanswered}
 	var holds, visible bool
 	for _, p := range probes {
 		mac := g.claimant(p, reach)
 		switch {
 		case !p.Asked:
-		case p.Here:
-			s.Claimed = s.Claimed || mac != ""
+		case p.RunsHere:
+			s.OwnAddressClaimed = s.OwnAddressClaimed || mac != ""
 			holds = true
-			visible = visible || (!p.Unchecked && len(p.Responders) == 0)
+			visible = visible || (!p.DuplicateCheckOff && len(p.Responders) == 0)
 		case mac == "":
-			s.Vacant = s.Vacant || p.Peers
-		case s.Addresses != Answered:
-			s.Addresses = Answered
+			s.PeerAddressesVacant = s.PeerAddressesVacant || p.RunsOnPeer
+		case s.PeerAddresses != Answered:
+			s.PeerAddresses = Answered
 			s.InUse = Claim{p.IP, mac}
 		}
 	}
-	s.Vacant = s.Vacant && s.Addresses == Unanswered
-	s.Masked = holds && !visible
-	if s.Addresses == Answered {
+	s.PeerAddressesVacant = s.PeerAddressesVacant && s.PeerAddresses == Unanswered
+	s.Unrecognizable = holds && !visible
+	if s.PeerAddresses == Answered {
 		s.Vacancy = g.vacancy(probes, reach)
 	}
 	return s
@@ -170,7 +170,7 @@ func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 func (g Segment) IgnoredMACs(probes []Probe, reach Reach) map[string][]string {
 	for _, p := range probes {
 		for _, s := range p.Responders {
-			if (p.Peers || p.Here) && !g.mayBePeer(p, s.MAC, reach) {
+			if (p.RunsOnPeer || p.RunsHere) && !g.mayBePeer(p, s.MAC, reach) {
 				g = g.withProxy(p.IP, s.MAC)
 			}
 		}

@@ -7,17 +7,17 @@ import (
 
 func TestWhoseAnswerCounts(t *testing.T) {
 	peer, router, unknown, fabric := Responder{MAC: "peer"}, Responder{MAC: "router"}, Responder{MAC: "new"}, Responder{"peer", true}
-	from := func(s ...Responder) Probe { return Probe{IP: "ip", Asked: true, Peers: true, Responders: s} }
-	here := func(p Probe) Probe { p.Here = true; return p }
-	off := func(p Probe) Probe { p.Unchecked = true; return p }
-	pinged := func(p Probe) Probe { p.Pinged = true; return p }
+	from := func(s ...Responder) Probe { return Probe{IP: "ip", Asked: true, RunsOnPeer: true, Responders: s} }
+	here := func(p Probe) Probe { p.RunsHere = true; return p }
+	off := func(p Probe) Probe { p.DuplicateCheckOff = true; return p }
+	pinged := func(p Probe) Probe { p.AnswersPing = true; return p }
 	met, _ := Segment{Own: []string{"own"}}.WithPeerInfo(NetInfo{MACs: []string{"peer"}}).Learn(from(peer, router))
 	booted := Segment{Peer: met.Peer, Proxies: met.Proxies}
 	oldIdle, _ := Segment{}.Learn(from(peer, router))
 	oldHolder, _ := Segment{}.Learn(here(from(router)))
-	vacant := Survey{Addresses: Unanswered, Vacant: true}
-	kept := Survey{Addresses: Unanswered, Masked: true}
-	usedBy := func(mac string) Survey { return Survey{Addresses: Answered, InUse: Claim{"ip", mac}} }
+	vacant := Survey{PeerAddresses: Unanswered, PeerAddressesVacant: true}
+	kept := Survey{PeerAddresses: Unanswered, Unrecognizable: true}
+	usedBy := func(mac string) Survey { return Survey{PeerAddresses: Answered, InUse: Claim{"ip", mac}} }
 	for name, c := range map[string]struct {
 		segment Segment
 		probe   Probe
@@ -25,7 +25,7 @@ func TestWhoseAnswerCounts(t *testing.T) {
 		want    Survey
 	}{
 		"silence":                   {met, from(), Addresses, vacant},
-		"not asked":                 {met, Probe{Peers: true}, Addresses, Survey{Addresses: Unanswered}},
+		"not asked":                 {met, Probe{RunsOnPeer: true}, Addresses, Survey{PeerAddresses: Unanswered}},
 		"a proxy":                   {met, from(router), Everything, vacant},
 		"a proxy after a boot":      {booted, from(router), Addresses, vacant},
 		"the peer beside a proxy":   {met, from(router, peer), Addresses, usedBy("peer")},
@@ -37,10 +37,10 @@ func TestWhoseAnswerCounts(t *testing.T) {
 		"a peer on 1.0.0":           {oldIdle, from(peer), Addresses, usedBy("peer")},
 		"no check":                  {met, off(from(peer)), Addresses, vacant},
 		"no check, but a ping":      {met, pinged(off(from(peer))), Addresses, usedBy("peer")},
-		"own address":               {met, here(from()), Addresses, Survey{Addresses: Unanswered}},
+		"own address":               {met, here(from()), Addresses, Survey{PeerAddresses: Unanswered}},
 		"own address, third hosts":  {met, here(from(router, unknown, fabric)), Everything, kept},
 		"own address, proxy, 1.0.0": {oldHolder, here(from(router)), Addresses, kept},
-		"own address, the peer":     {met, off(here(from(router, peer))), Addresses, Survey{Addresses: Unanswered, Claimed: true, Masked: true}},
+		"own address, the peer":     {met, off(here(from(router, peer))), Addresses, Survey{PeerAddresses: Unanswered, OwnAddressClaimed: true, Unrecognizable: true}},
 	} {
 		probes := []Probe{c.probe}
 		if got := c.segment.Summarize(probes, c.reach); got != c.want {

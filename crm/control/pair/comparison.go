@@ -57,7 +57,7 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	case c.concession == conceded && f.Takeover == Everything:
 		c.awaitData(elapsed, f.MayTake() && !peer.recent(), dataWait)
 	case c.concession == conceded:
-		c.awaitAddresses(elapsed, s.Holds == 0 && s.Addresses == Unanswered, t.Patience+o.peerRideOut())
+		c.awaitAddresses(elapsed, s.Holds == 0 && s.PeerAddresses == Unanswered, t.Patience+o.peerRideOut())
 	}
 	f.PeerBetterConnected = !c.peerBetter.over()
 	f.GivesWay = c.concession == conceded
@@ -91,11 +91,11 @@ func (c *comparison) countVacancy(elapsed time.Duration, vacant bool) time.Durat
 // listens reports whether fencing must wait, because a network was just lost and the peer's beacon may still come.
 func (c *comparison) listens() bool { return !c.listening.over() }
 
-// beacon returns the broadcast to send. It says Ready if this machine could take the peer's addresses. Settings.Pinned is ignored
+// beacon returns the broadcast to send. It says Ready if this machine could take the peer's addresses. Settings.FailoverMayBeBlocked is ignored
 // once this machine has taken data over, because its own DRBD constraint then sets that flag.
 func (c *comparison) beacon(dataWaitOver bool, o Observation, f Facts) Beacon {
 	takes := f.Takeover == Addresses || (f.Armed && (f.Takeover == Everything || f.Fencing))
-	free := (!o.Settings.Pinned || dataWaitOver) && !f.GivesWay
+	free := (!o.Settings.FailoverMayBeBlocked || dataWaitOver) && !f.GivesWay
 	ready := takes && free && f.peerIsOut() && f.connected() && c.restored.over()
 	return Beacon{Ready: ready, Lacks: o.Survey.Lacks, Holds: o.Survey.Holds}
 }

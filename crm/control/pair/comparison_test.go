@@ -127,7 +127,7 @@ func TestWhoGivesWay(t *testing.T) {
 		"the peer holds the address": {lan, all, sees(Beacon{Ready: true, Holds: lan}), true, false},
 		"the address cannot move":    {lan, wan, sees(Beacon{Ready: true}), true, false},
 	} {
-		survey := Survey{Addresses: Unanswered, Lacks: c.lacks, Holds: wan, Movable: c.movable}
+		survey := Survey{PeerAddresses: Unanswered, Lacks: c.lacks, Holds: wan, Movable: c.movable}
 		o := Observation{Survey: survey, PeerBeacon: c.its}
 		if f := judged(&comparison{}, time.Minute, o); f.PeerBetterConnected != c.outdone || f.GivesWay != c.givesWay {
 			t.Errorf("%s: outdone %v, gives way %v", name, f.PeerBetterConnected, f.GivesWay)
@@ -138,7 +138,7 @@ func TestWhoGivesWay(t *testing.T) {
 func TestAddressesThatThePeerDoesNotTakeComeBack(t *testing.T) {
 	for answer, want := range map[Answer]bool{Answered: true, Unanswered: false} {
 		var c comparison
-		survey := Survey{Addresses: answer, Lacks: 1, Movable: 3}
+		survey := Survey{PeerAddresses: answer, Lacks: 1, Movable: 3}
 		o := Observation{Survey: survey, PeerBeacon: PeerBeacon{true, 0, Beacon{Ready: true}}}
 		if !judged(&c, coarse.Patience, o).GivesWay {
 			t.Error("the peer gets no time")
@@ -154,7 +154,7 @@ func TestAddressesThatThePeerDoesNotTakeComeBack(t *testing.T) {
 func TestPinnedMachineIsNotReady(t *testing.T) {
 	f := Facts{Takeover: Addresses, Survey: Survey{TieBreaker: Answered}}
 	for _, pinned := range []bool{false, true} {
-		if b := new(comparison).beacon(false, Observation{Settings: Settings{Pinned: pinned}}, f); b.Ready == pinned {
+		if b := new(comparison).beacon(false, Observation{Settings: Settings{FailoverMayBeBlocked: pinned}}, f); b.Ready == pinned {
 			t.Errorf("pinned %v, ready %v", pinned, b.Ready)
 		}
 	}

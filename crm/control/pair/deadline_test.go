@@ -63,7 +63,7 @@ func TestWhenAnIsolatedMachineKills(t *testing.T) {
 			o.Survey.TieBreaker = Unanswered
 			o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut = c.rideOut, c.rideOut
 			o.ForceAfter, o.EchoAge = c.forceAfter, c.unheard
-		}, func(d Decision) bool { return d.Actions.Force })
+		}, func(d Decision) bool { return d.Actions.KillGivenUp })
 		if got != c.want {
 			t.Errorf("%s: after %v, want %v", name, got, c.want)
 		}

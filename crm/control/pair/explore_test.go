@@ -44,7 +44,7 @@ type modelHeartbeat struct {
 }
 
 // heardAs joins the states that a receiver does not tell apart.
-var heardAs = [states]State{Newcomer: Together, Together: Together, Meeting: Together, Resigning: Together, Waiting: Waiting, Proven: Alone, Alone: Alone, Resigned: Resigned}
+var heardAs = [stateCount]State{Newcomer: Together, Together: Together, Meeting: Together, Resigning: Together, Waiting: Waiting, Proven: Alone, Alone: Alone, Resigned: Resigned}
 
 type world struct {
 	m      [2]machine
@@ -104,11 +104,11 @@ func (w *world) powerOff(i int) {
 // step is one round of machine i's loop.
 func (w *world) step(i int, f Facts) {
 	m := &w.m[i]
-	f.VoteRole, f.Armed, f.Leaving, f.Peer, f.Current = m.voteRole, m.armed, m.leaving, m.last.state, m.last.echoes
-	f.Fencing, f.Due, f.TieBreaker = w.has&devices != 0, true, Answered
+	f.VoteRole, f.Armed, f.ShuttingDown, f.PeerState, f.PeerKnowsWeStay = m.voteRole, m.armed, m.leaving, m.last.state, m.last.echoes
+	f.Fencing, f.FenceNow, f.TieBreaker = w.has&devices != 0, true, Answered
 	was := m.state
 	if m.state = was.After(f); m.state != was {
-		m.proof = (f.Fenced || f.Confirmed) && m.state == Proven
+		m.proof = (f.PeerFenced || f.PeerConfirmedOff) && m.state == Proven
 		m.own = m.state.Apart() && (m.own || !was.Apart() && m.runs)
 	}
 	d := m.state.Actions(f)
@@ -135,8 +135,8 @@ func (w world) moves() (all []move) {
 		}
 		leads := me.on && me.voteRole == OnlyVoter && !me.state.Disconnected()
 		follows := peer.on && peer.voteRole != OnlyVoter && !peer.state.Disconnected()
-		step("misses its peer", Facts{Covered: leads})
-		step("is in touch", Facts{Contact: InTouch, Covered: leads || w.shared()})
+		step("misses its peer", Facts{LogAllowsArming: leads})
+		step("is in touch", Facts{Contact: InTouch, LogAllowsArming: leads || w.shared()})
 		if me.state.Apart() || me.state == Meeting && !peer.state.Apart() && (me.last.state != Alone || !me.runs) {
 			step("has met its peer", Facts{Contact: InTouch, MeetResult: Settled})
 		}
@@ -164,9 +164,9 @@ func (w world) moves() (all []move) {
 		try(me.fence == hit, "gets the device's word", func(w *world, me, _ *machine) {
 			valid := me.last.boot <= me.known
 			me.fence, me.known = noShot, 0
-			w.step(i, Facts{Fenced: valid})
+			w.step(i, Facts{PeerFenced: valid})
 		})
-		try(me.on && !peer.on && me.knows && peer.voteRole != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{Confirmed: true}) })
+		try(me.on && !peer.on && me.knows && peer.voteRole != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{PeerConfirmedOff: true}) })
 
 		try(leads, "acknowledges a change", func(_ *world, _, peer *machine) { peer.knows = false })
 		try(leads && follows, "sends its log", func(_ *world, me, peer *machine) {

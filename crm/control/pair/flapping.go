@@ -56,20 +56,20 @@ func (a *absence) update(elapsed time.Duration, o Observation) {
 	}
 	a.connected = a.connected || thirdHost == Answered
 	a.disconnected = a.disconnected || thirdHost == Unanswered || o.Survey.NoCarrier
-	a.vacant = a.vacant || o.Survey.Vacant
+	a.vacant = a.vacant || o.Survey.PeerAddressesVacant
 }
 
 // isPeersFault reports whether the peer's services were down while this machine's network worked throughout.
 func (a absence) isPeersFault(o Observation) bool {
-	admitted := o.PeerHeartbeat.State == Isolated && o.PeerHeartbeat.Busy && !o.Order.Heavier && !o.Order.Unsure
+	admitted := o.PeerHeartbeat.State == Isolated && o.PeerHeartbeat.RunsServices && !o.Order.Heavier && !o.Order.Unsure
 	return a.connected && !a.disconnected && (a.vacant || admitted)
 }
 
 // mustWithdraw reports whether this machine must withdraw because the peer reports it as flapping. It stays if each machine
 // blames the other, or if no resource would fail over.
 func (o Observation) mustWithdraw(own Assessments) bool {
-	blamed := o.Contact == InTouch && !o.Excused && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
-	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.Pinned
+	blamed := o.Contact == InTouch && !o.InTouchByGrant && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
+	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.FailoverMayBeBlocked
 	return blamed && failsOver && o.Armed && o.VoteRole == Voter && o.Runs.Active > 0
 }
 

@@ -9,7 +9,7 @@ import (
 
 func TestWhoIsBlamedForFlapping(t *testing.T) {
 	const s = time.Second
-	vacant := Survey{Neighbour: Answered, Vacant: true}
+	vacant := Survey{Neighbour: Answered, PeerAddressesVacant: true}
 	for name, c := range map[string]struct {
 		surveys [2]Survey
 		contact time.Duration
@@ -17,9 +17,9 @@ func TestWhoIsBlamedForFlapping(t *testing.T) {
 	}{
 		"the peer's network":  {[2]Survey{vacant, vacant}, s, true},
 		"once a minute":       {[2]Survey{vacant, vacant}, time.Minute, false},
-		"both networks":       {[2]Survey{{Neighbour: Unanswered, Vacant: true}, vacant}, s, false},
+		"both networks":       {[2]Survey{{Neighbour: Unanswered, PeerAddressesVacant: true}, vacant}, s, false},
 		"only the link":       {[2]Survey{{Neighbour: Answered}, {Neighbour: Answered}}, s, false},
-		"no third host knows": {[2]Survey{{Vacant: true}, {Vacant: true}}, s, false},
+		"no third host knows": {[2]Survey{{PeerAddressesVacant: true}, {PeerAddressesVacant: true}}, s, false},
 	} {
 		var account flapping
 		var blamed bool
@@ -48,7 +48,7 @@ func TestWithdrawalNeedsASuccessorAndEnds(t *testing.T) {
 		"fencing":         {Settings{Fencing: true, Delay: defaultDelay}, true},
 		"everything":      {Settings{Takeover: Everything}, true},
 		"manual failover": {Settings{}, false},
-		"standby":         {Settings{Fencing: true, Pinned: true}, false},
+		"standby":         {Settings{Fencing: true, FailoverMayBeBlocked: true}, false},
 	} {
 		o := atRest(eitherName[0])
 		o.Settings = c.settings

@@ -51,7 +51,7 @@ func afterDeath(s Settings, survivor, dead Side, secondLink bool) Observation {
 	o := Observation{
 		Names: Names{Self: survivor.Name, Peer: dead.Name}, Settings: s, VoteRole: Voter, Armed: true, Runs: survivor.Runs,
 		Promise: survivor.Promise, PeerPromise: dead.Promise, AllLinksSilent: secondLink,
-		Survey: Survey{Addresses: Unanswered, Neighbour: Answered, Vacant: dead.Runs.HasAddress},
+		Survey: Survey{PeerAddresses: Unanswered, Neighbour: Answered, PeerAddressesVacant: dead.Runs.HasAddress},
 	}
 	if len(s.TieBreakers) > 0 {
 		o.Survey.TieBreaker = Answered
@@ -76,11 +76,11 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 		}
 		scope = next
 		if scope.PeersQuick != 0 { // the survivor now runs the peer's addresses, so they are no longer unanswered
-			o.Survey.Vacant = false
+			o.Survey.PeerAddressesVacant = false
 		}
 		widest := scope.Takes == o.Settings.Takeover && !scope.OnlyQuick
 		switch {
-		case d.Facts.Due:
+		case d.Facts.FenceNow:
 			p.Fences = o.EchoAge
 			return p
 		case widest && !o.Settings.Fencing:

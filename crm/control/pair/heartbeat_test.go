@@ -9,7 +9,7 @@ import (
 )
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
+	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Echo: Stamp{4, 5}, EchoDelay: time.Second}.Encode())
 	f.Add([]byte("P"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := Decode(b)
@@ -25,7 +25,7 @@ func FuzzDecode(f *testing.F) {
 
 // Other releases read this.
 func TestHeartbeatOnTheWire(t *testing.T) {
-	p := Heartbeat{Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, Echo: Stamp{6, 7}, Deaf: 8,
+	p := Heartbeat{Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, Echo: Stamp{6, 7}, EchoDelay: 8,
 		NoTieBreaker: true, DiskHangs: true, Stops: StopFailed, History: History{9, 10, 11, true}}
 	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
 	head := "P" + n(1) + n(2) + "\x0d" + n(3)[4:] + n(4)[4:] + "\x01" + n(0) + n(6) + n(7) + n(8)
@@ -50,7 +50,7 @@ func TestEar(t *testing.T) {
 	timing, ms := lease.Default(), time.Millisecond
 	const start = time.Hour
 	heard := func(e *Detector, at time.Duration, seq uint64, deaf time.Duration) {
-		e.Receive(start+at, Heartbeat{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
+		e.Receive(start+at, Heartbeat{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, EchoDelay: deaf})
 	}
 	beats := func(e *Detector) {
 		for at := 100 * ms; at <= 400*ms; at += 50 * ms {
@@ -84,8 +84,8 @@ func TestEchoMustBeLaterThanAResignation(t *testing.T) {
 	resigned, after := e.Next(0, Heartbeat{State: Resigned}), e.Next(0, Heartbeat{State: Newcomer})
 	for seq, echo := range []Stamp{{8, 100}, resigned.Stamp, after.Stamp} {
 		e.Receive(0, Heartbeat{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
-		if f := e.ContactState(0, 0, Names{}); f.Current != (echo == after.Stamp) {
-			t.Errorf("the echo %v is current: %v", echo, f.Current)
+		if f := e.ContactState(0, 0, Names{}); f.PeerKnowsWeStay != (echo == after.Stamp) {
+			t.Errorf("the echo %v is current: %v", echo, f.PeerKnowsWeStay)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestNumbersGoOnWhenThePeerChanges(t *testing.T) {
 		t.Errorf("the pulse %v follows %v", next.Stamp, resigned.Stamp)
 	}
 	e.Receive(0, Heartbeat{Stamp: Stamp{5, 1}, Echo: resigned.Stamp})
-	if e.ContactState(0, 0, Names{}).Current {
+	if e.ContactState(0, 0, Names{}).PeerKnowsWeStay {
 		t.Error("the echo of a resignation is current")
 	}
 }

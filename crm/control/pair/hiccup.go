@@ -22,11 +22,11 @@ type outage struct {
 	quiet, peerAlerted bool          // this machine has raised no alert; the peer has raised one
 }
 
-// update sets Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved is true if a resource has changed machines.
+// update sets Facts.RidingOut, Facts.RejoinedQuietly and Decision.Hiccup. moved is true if a resource has changed machines.
 func (p *outage) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
 	span := o.Order.RideOut
 	if !was.Disconnected() {
-		*p = outage{quiet: was == Together && d.State.Disconnected() && !d.Facts.Stuck}
+		*p = outage{quiet: was == Together && d.State.Disconnected() && !d.Facts.LogStuck}
 		elapsed = 0
 	}
 	p.lasted += elapsed
@@ -40,7 +40,7 @@ func (p *outage) update(elapsed time.Duration, was State, moved bool, o Observat
 	inTime := span > 0 && p.silence < span+t.DetectWithin
 	mayMeet := (d.State.Apart() || d.State == Meeting) && p.lasted < span+t.Patience
 	if was == Meeting && d.State == Together {
-		d.Facts.Unnoticed = p.quiet && !p.peerAlerted
+		d.Facts.RejoinedQuietly = p.quiet && !p.peerAlerted
 		reports := o.hasLowerName() || !p.mutual // if both have noticed, only the machine with the lower name reports it
 		if inTime && reports {
 			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}

@@ -15,7 +15,7 @@ var eitherName = []Names{{"a", "b"}, {"b", "a"}}
 func atRest(n Names) Observation {
 	return Observation{
 		Names: n, Settings: Settings{Fencing: true, Delay: defaultDelay}, VoteRole: Voter, Armed: true, Committed: true, Leased: true, Policy: lease.PolicyIgnore,
-		ContactState: ContactState{Contact: InTouch, Current: true, PeerHeartbeat: Heartbeat{Stamp: Stamp{1, 1}, State: Together}},
+		ContactState: ContactState{Contact: InTouch, PeerKnowsWeStay: true, PeerHeartbeat: Heartbeat{Stamp: Stamp{1, 1}, State: Together}},
 	}
 }
 
@@ -29,7 +29,7 @@ func after(n Names, change func(*Observation), made func(Decision) bool) time.Du
 	m.Step(0, o)
 	o.Contact, o.Leased = Silent, false
 	m.Step(0, o)
-	o.Survey.Addresses = Unanswered
+	o.Survey.PeerAddresses = Unanswered
 	change(&o)
 	took := time.Duration(0)
 	for d := m.Step(0, o); !made(d) && took < never; d = m.Step(pace, o) {
@@ -40,7 +40,7 @@ func after(n Names, change func(*Observation), made func(Decision) bool) time.Du
 
 func TestWhoFencesWhen(t *testing.T) {
 	const s = time.Second
-	heavier, lighter, watchful := Order{Heavier: true, Opens: true}, Order{}, Order{Opens: true}
+	heavier, lighter, watchful := Order{Heavier: true, GoesFirst: true}, Order{}, Order{GoesFirst: true}
 	for name, c := range map[string]struct {
 		order       Order
 		survey      Survey
@@ -53,21 +53,21 @@ func TestWhoFencesWhen(t *testing.T) {
 		"the lighter one":                  {order: lighter, want: 5 * s},
 		"behind a delayed device":          {order: lighter, peersDelay: 7 * s, want: 12 * s},
 		"without a carrier":                {order: heavier, survey: Survey{NoCarrier: true}, want: 10 * s},
-		"signs by the tie-breaker":         {order: watchful, survey: Survey{TieBreaker: Answered, Vacant: true}},
+		"signs by the tie-breaker":         {order: watchful, survey: Survey{TieBreaker: Answered, PeerAddressesVacant: true}},
 		"but the address answers":          {order: watchful, survey: Survey{TieBreaker: Answered}, want: 10 * s},
-		"signs by the links":               {order: watchful, survey: Survey{Neighbour: Answered, Vacant: true}, linksSilent: true},
+		"signs by the links":               {order: watchful, survey: Survey{Neighbour: Answered, PeerAddressesVacant: true}, linksSilent: true},
 		"but the address answers there":    {order: watchful, survey: Survey{Neighbour: Answered}, linksSilent: true, want: 10 * s},
-		"but the router is silent too":     {order: watchful, survey: Survey{Neighbour: Unanswered, Vacant: true}, linksSilent: true, want: 10 * s},
+		"but the router is silent too":     {order: watchful, survey: Survey{Neighbour: Unanswered, PeerAddressesVacant: true}, linksSilent: true, want: 10 * s},
 		"the heavier one of that pair":     {order: Order{Heavier: true}, want: 5 * s},
 		"contact is back, the heavier one": {order: heavier, contact: InTouch, want: 10 * s},
 		"contact is back, the lighter one": {order: lighter, contact: InTouch, want: 15 * s},
-		"unsure of the order":              {order: Order{Unsure: true, Opens: true}, want: 30 * s},
+		"unsure of the order":              {order: Order{Unsure: true, GoesFirst: true}, want: 30 * s},
 	} {
 		for _, n := range eitherName {
 			got := after(n, func(o *Observation) {
 				o.Order, o.Contact = c.order, c.contact
 				o.Survey, o.AllLinksSilent = c.survey, c.linksSilent
-				o.Survey.Addresses = answer(!c.survey.Vacant)
+				o.Survey.PeerAddresses = answer(!c.survey.PeerAddressesVacant)
 				o.Settings.PeerDeviceDelay = c.peersDelay
 			}, func(d Decision) bool { return d.Actions.Fence })
 			if got != c.want {
@@ -96,7 +96,7 @@ func TestWhoMustNotFence(t *testing.T) {
 
 func TestDirtyMachineKeepsItsVote(t *testing.T) {
 	for dirty, want := range map[bool]State{false: Resigning, true: Together} {
-		if got := Together.After(Facts{VoteRole: Voter, Armed: true, Contact: InTouch, Peer: Together, Leaving: true, Dirty: dirty}); got != want {
+		if got := Together.After(Facts{VoteRole: Voter, Armed: true, Contact: InTouch, PeerState: Together, ShuttingDown: true, Dirty: dirty}); got != want {
 			t.Errorf("dirty: %v; it is %v, want %v", dirty, got, want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 			}
 		}
 		a, b := detectors[0].order(eitherName[0]), detectors[1].order(eitherName[1])
-		if a.Unsure == b.Unsure && a.Opens == b.Opens {
+		if a.Unsure == b.Unsure && a.GoesFirst == b.GoesFirst {
 			t.Fatalf("both have the same turn: %+v", detectors)
 		}
 		if !a.Unsure && !b.Unsure {
@@ -154,7 +154,7 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 
 func TestWhoYieldsAnAddress(t *testing.T) {
 	for n, want := range map[Names]time.Duration{{"b", "a"}: 0, {"a", "b"}: claimWait(lease.Default())} {
-		got := after(n, func(o *Observation) { o.Settings.Takeover, o.Survey.Claimed = Addresses, true }, func(d Decision) bool { return d.State == Yielded })
+		got := after(n, func(o *Observation) { o.Settings.Takeover, o.Survey.OwnAddressClaimed = Addresses, true }, func(d Decision) bool { return d.State == Yielded })
 		if got != want {
 			t.Errorf("%s yields after %v, want %v", n.Self, got, want)
 		}
@@ -195,9 +195,9 @@ func TestArming(t *testing.T) {
 func TestWhoIsOverruled(t *testing.T) {
 	alone := func(h History) Heartbeat { return Heartbeat{State: Alone, History: h} }
 	for name, c := range map[string]struct{ loser, winner Heartbeat }{
-		"restored":                   {alone(History{Fork: 5, Fresh: true, Waited: afterABoot}), Heartbeat{State: Listening, History: History{Shared: 6, Fork: 9}}},
-		"still listening":            {Heartbeat{State: Listening, History: History{Fork: 9, Waited: afterABoot}}, alone(History{Fork: 5})},
-		"proof from an earlier boot": {alone(History{Fork: 9, Waited: afterABoot}), alone(History{Fork: 5, Fresh: true})},
+		"restored":                   {alone(History{Fork: 5, Fresh: true, Waited: proofDelayAfterBoot}), Heartbeat{State: Listening, History: History{Shared: 6, Fork: 9}}},
+		"still listening":            {Heartbeat{State: Listening, History: History{Fork: 9, Waited: proofDelayAfterBoot}}, alone(History{Fork: 5})},
+		"proof from an earlier boot": {alone(History{Fork: 9, Waited: proofDelayAfterBoot}), alone(History{Fork: 5, Fresh: true})},
 		"confirmed sooner":           {alone(History{Fork: 5, Waited: time.Second}), alone(History{Fork: 5, Waited: time.Hour})},
 	} {
 		for _, n := range eitherName {
@@ -217,13 +217,13 @@ func TestOusted(t *testing.T) {
 		want   State
 	}{
 		"restored with its memory":       {func(o *Observation) { o.LastIndex, o.PeerHeartbeat.History.Shared = 5, 6 }, Overruled},
-		"restored with its clock behind": {func(o *Observation) { o.Outlived = 7 }, Overruled},
+		"restored with its clock behind": {func(o *Observation) { o.LaterIncarnation = 7 }, Overruled},
 		"removed":                        {func(o *Observation) { o.Contact, o.Revoked = Silent, true }, Removed},
 	} {
 		o := atRest(eitherName[0])
 		c.change(&o)
 		m, _ := Start(lease.Default(), Voter, true)
-		if d := m.Step(0, o); d.State != c.want || !d.Actions.StopAll || d.Actions.Discard {
+		if d := m.Step(0, o); d.State != c.want || !d.Actions.StopAll || d.Actions.DiscardLog {
 			t.Errorf("%s: %v, %+v", name, d.State, d.Actions)
 		}
 	}
@@ -234,8 +234,8 @@ func TestOnlyVoterBootsBesideAnUnpairedPeer(t *testing.T) {
 	for busy, want := range map[bool]State{false: Alone, true: Listening} {
 		o := atRest(eitherName[0])
 		o.VoteRole, o.Armed = OnlyVoter, false
-		o.History.Fork, o.Survey.Addresses = 1, Unanswered
-		o.PeerHeartbeat.State, o.PeerHeartbeat.Busy = Unpaired, busy
+		o.History.Fork, o.Survey.PeerAddresses = 1, Unanswered
+		o.PeerHeartbeat.State, o.PeerHeartbeat.RunsServices = Unpaired, busy
 		m, _ := Start(lease.Default(), OnlyVoter, false)
 		if first, later := m.Step(0, o), m.Step(never, o); first.State != Listening || !first.Actions.CheckRevoked || later.State != want {
 			t.Errorf("the peer is busy: %v; this machine is %v, and then %v", busy, first.State, later.State)

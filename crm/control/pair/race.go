@@ -48,34 +48,34 @@ func (s *Rank) Add(agent resources.AgentID, promoted bool) {
 
 // Order is a machine's place in the turns.
 type Order struct {
-	Heavier bool          // this machine should survive a partition
-	Opens   bool          // this machine has the first turn
-	Unsure  bool          // the peer may count otherwise, because it has not confirmed this machine's last rank
-	RideOut time.Duration // the delay before the first turn; if Unsure, the longest that the peer may go by
+	Heavier   bool          // this machine should survive a partition
+	GoesFirst bool          // this machine has the first turn
+	Unsure    bool          // the peer may count otherwise, because it has not confirmed this machine's last rank
+	RideOut   time.Duration // the delay before the first turn; if Unsure, the longest that the peer may go by
 }
 
 // order returns this machine's place. The lighter one gets the first turn only if it could detect that the other is dead.
 func (n Names) order(own, theirs Rank) Order {
 	rideOut := max(own.RideOut, theirs.RideOut)
 	if n.runsMore(own.Weight, theirs.Weight) {
-		return Order{Heavier: true, Opens: !own.HasAddress || !theirs.HasThirdHost, RideOut: rideOut}
+		return Order{Heavier: true, GoesFirst: !own.HasAddress || !theirs.HasThirdHost, RideOut: rideOut}
 	}
-	return Order{Opens: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
+	return Order{GoesFirst: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
 }
 
 // hasThirdHost returns [Rank.HasThirdHost]. byLinks is true if there are several links and a router answers. With sbd and a
 // tie-breaker it is false: an extra turn would save little time, and could reset the active machine after a cut.
 func (s Settings) hasThirdHost(byLinks bool) bool {
 	if len(s.TieBreakers) > 0 {
-		return !s.ByDisk
+		return !s.UsesSBD
 	}
 	return byLinks
 }
 
 // peerSeemsDead reports whether the peer and its addresses are silent while a third host answers.
 func (o Observation) peerSeemsDead() bool {
-	byLinks := o.AllLinksSilent && o.Survey.Neighbour == Answered && o.Survey.Vacant
-	byTieBreaker := o.Survey.TieBreaker == Answered && o.Survey.Vacant
+	byLinks := o.AllLinksSilent && o.Survey.Neighbour == Answered && o.Survey.PeerAddressesVacant
+	byTieBreaker := o.Survey.TieBreaker == Answered && o.Survey.PeerAddressesVacant
 	return o.Contact == Silent && (byLinks || byTieBreaker)
 }
 
@@ -85,9 +85,9 @@ type Power struct{ PeerOff, SelfOn bool }
 // mayFenceEarly reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be
 // silent, and either a device reports it as off, or its fencing had been ordered before contact was lost.
 func (t turns) mayFenceEarly(left time.Duration, ordered bool, o Observation) bool {
-	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
-	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
-	endsInTime := o.Order.Opens || left > t.ownLength-t.opening
+	peerSilent := o.Contact == Silent && o.Survey.PeerAddresses == Unanswered && !o.Survey.NoCarrier
+	credible := o.Power.PeerOff && (o.Order.GoesFirst || o.Power.SelfOn)
+	endsInTime := o.Order.GoesFirst || left > t.ownLength-t.opening
 	return peerSilent && !o.Order.Unsure && endsInTime && (credible || ordered)
 }
 
@@ -124,7 +124,7 @@ type race struct {
 	pause       countdown     // between two attempts
 	lastPause   time.Duration
 	fencing     bool          // an attempt is running
-	turn        time.Duration // [Decision.TurnLasts]
+	turnLeft    time.Duration // [Decision.TurnLeft]
 	unopposed   bool          // the peer is known to fence nobody
 	// heardBriefly says that a silent peer was heard again, but has not confirmed that it hears us. If it then falls silent, it
 	// may or may not have restarted its turns, so their order is uncertain.
@@ -198,14 +198,14 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	}
 	r.pause.run(elapsed, o.AttemptEnded, r.lastPause)
 
-	r.turn = r.turnLasts(t, left, phase, o)
+	r.turnLeft = r.turnLasts(t, left, phase, o)
 	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
 	switch {
 	case !may, !r.holdOff.over():
 		r.fencing, r.unbarredFor = false, 0
 	case r.ridingOut:
 		r.fencing = r.fencing || (ready && t.mayFenceEarly(left, r.ordered, o))
-	case ready && r.turn > 0 && r.unbarredFor >= t.peersHeadStart(o) && t.open(phase, o.Order):
+	case ready && r.turnLeft > 0 && r.unbarredFor >= t.peersHeadStart(o) && t.mayBegin(phase, o.Order):
 		r.fencing = true
 	}
 	return r.fencing

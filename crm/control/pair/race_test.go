@@ -18,7 +18,7 @@ func TestGlimpseOfThePeer(t *testing.T) {
 		"it may have heard this": {contacts: []Contact{Silent, OneWay, Silent}, unsure: true},
 	} {
 		r, o := newRace(), atRest(eitherName[0])
-		o.Order, o.Survey.Addresses = Order{Heavier: true, Opens: true}, Unanswered
+		o.Order, o.Survey.PeerAddresses = Order{Heavier: true, GoesFirst: true}, Unanswered
 		for _, o.Contact = range c.contacts {
 			r.step(0, false, o, lease.Default())
 		}
@@ -50,7 +50,7 @@ func TestActiveMachineFencesFirstWithSBD(t *testing.T) {
 // An attempt that begins late would be killed before its device has answered, and a peer with release 1.1.0 does not expect it.
 func TestAttemptBeginsOnlyWithTimeToFinish(t *testing.T) {
 	const s = time.Second
-	first := Order{Heavier: true, Opens: true}
+	first := Order{Heavier: true, GoesFirst: true}
 	for name, c := range map[string]struct {
 		order                      Order
 		deviceDelay, readyAt, want time.Duration
@@ -63,7 +63,7 @@ func TestAttemptBeginsOnlyWithTimeToFinish(t *testing.T) {
 		"delayed in the ride-out": {order: Order{RideOut: 6 * s}, deviceDelay: 7 * s, readyAt: s, want: 11 * s},
 	} {
 		r, o := newRace(), atRest(eitherName[0])
-		o.Contact, o.Order, o.Survey.Addresses = Silent, c.order, Unanswered
+		o.Contact, o.Order, o.Survey.PeerAddresses = Silent, c.order, Unanswered
 		o.Power = Power{PeerOff: true, SelfOn: true}
 		o.Settings.DeviceDelay = c.deviceDelay
 		o.DeviceBusy = true
@@ -98,7 +98,7 @@ func TestLeftoverRestartGrant(t *testing.T) {
 		d.Receive(2*s, Heartbeat{Stamp: Stamp{c.lastRun, 2}})
 		r, o := newRace(), atRest(eitherName[0])
 		o.ContactState = d.ContactState(10*s, c.grant, Names{})
-		o.Order, o.Survey.Addresses = Order{Heavier: true, Opens: true}, Unanswered
+		o.Order, o.Survey.PeerAddresses = Order{Heavier: true, GoesFirst: true}, Unanswered
 		took := time.Duration(0)
 		for !r.step(s, true, o, timing) && took < never {
 			took += s

@@ -14,7 +14,7 @@ func TestReachabilityWithoutAThirdHost(t *testing.T) {
 	for firstPacket, want := range map[int]Reachability{0: Reachable, 90: Unreachable} {
 		var e reachabilityMeter
 		var got Reachability
-		o := Observation{Settings: Settings{Takeover: Everything}, Survey: Survey{Addresses: Unanswered, Received: 1000}}
+		o := Observation{Settings: Settings{Takeover: Everything}, Survey: Survey{PeerAddresses: Unanswered, Received: 1000}}
 		for step := range 100 {
 			if step >= firstPacket && step%10 == 0 {
 				o.Survey.Received++

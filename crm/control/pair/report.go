@@ -11,20 +11,20 @@ import (
 
 // Report is one machine's view of the pair.
 type Report struct {
-	Node, Peer  string
-	State       State
-	Facts       Facts
-	TakesIn     time.Duration // the time until data is taken over, in [WholeSeconds]
-	Failure     string        // why the last attempt to fence the peer failed; "" if none has
-	TieBreakers string        // the configured ones, as one text
-	Unanswered  bool          // none of them answered when the two were last together
-	Own         string        // a tie-breaker that is an address of this machine; "" if none is
-	Proxied     string        // the virtual IPs that a proxy answers for, as one text
-	Exposure    Exposure      // what one cable would cut off
-	Means       Means         // whether fencing would work at the next failure
-	Maintenance bool          // the cluster is in maintenance mode
-	PeerAnswers bool          // the peer's daemon runs although the pair is apart, so a confirmation would be refused
-	Uncovered   bool          // two-node-takeover does not cover all resources
+	Node, Peer        string
+	State             State
+	Facts             Facts
+	TakesIn           time.Duration // the time until data is taken over, in [WholeSeconds]
+	FenceError        string        // why the last attempt to fence the peer failed; "" if none has
+	TieBreakers       string        // the configured ones, as one text
+	TieBreakersSilent bool          // none of them answered when the two were last together
+	OwnTieBreaker     string        // a tie-breaker that is an address of this machine; "" if none is
+	Proxied           string        // the virtual IPs that a proxy answers for, as one text
+	Exposure          Exposure      // what one cable would cut off
+	Means             Means         // whether fencing would work at the next failure
+	Maintenance       bool          // the cluster is in maintenance mode
+	PeerAnswers       bool          // the peer's daemon runs although the pair is apart, so a confirmation would be refused
+	Uncovered         bool          // two-node-takeover does not cover all resources
 }
 
 // Means is what a pair that has fencing enabled can fence with.
@@ -83,7 +83,7 @@ func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownPr
 func (r Report) ShouldAlert(before Decision) bool {
 	was := before.State
 	switch {
-	case r.Facts.RidingOut, r.Facts.Unnoticed:
+	case r.Facts.RidingOut, r.Facts.RejoinedQuietly:
 		return false
 	case before.Facts.RidingOut && r.State.Apart():
 		return r.Facts.Contact != InTouch || r.Facts.MeetResult == Unreached
@@ -110,7 +110,7 @@ func (r Report) NeedsAttention() bool {
 	case ShownTogether, ShownLeaving:
 		return false
 	case ShownJoining:
-		return r.Facts.Stuck
+		return r.Facts.LogStuck
 	}
 	return !r.Facts.peerIs(Resigned) && !r.Facts.RidingOut
 }
@@ -123,11 +123,11 @@ func (r Report) Replaced() bool {
 // PeerKeepsServices reports whether the peer's heartbeats report active services, and a state in which it gives none of them up.
 func (r Report) PeerKeepsServices() bool {
 	f := r.Facts
-	return f.PeerBusy && f.PeerStops != Stopping && (f.peerIs(Together) || f.peerIs(Waiting) || f.peerIs(Provisional))
+	return f.PeerRunsServices && f.PeerStops != Stopping && (f.peerIs(Together) || f.peerIs(Waiting) || f.peerIs(Provisional))
 }
 
 // ByItself reports whether a machine that waits will go on without a person.
-func (r Report) ByItself() bool {
+func (r Report) ResolvesByItself() bool {
 	if r.Facts.Stops == StopFailed && !r.Facts.Fencing {
 		return false
 	}
@@ -174,7 +174,7 @@ func (r Report) confirmOrRepairAdvice(advice string) string {
 func (r Report) nextStep() string {
 	resolve := r.confirmOrRepairAdvice(`To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`)
 	switch {
-	case r.Failure != "":
+	case r.FenceError != "":
 		return "Fencing has failed (%[3]s) and is being retried. " + resolve
 	case r.State.mayFence(r.Facts):
 		return "%[1]s will fence %[2]s. " + r.confirmOrRepairAdvice("If the fence device has lost power too, "+confirmAdvice+".")
@@ -193,13 +193,13 @@ func (r Report) Sentence() string {
 	switch s := r.State; {
 	case r.Shown() == ShownTogether && r.Maintenance:
 		text = "%[1]s and %[2]s are in contact with each other. The cluster is in maintenance mode, so nothing fails over."
-	case r.Shown() == ShownTogether && r.Unanswered:
+	case r.Shown() == ShownTogether && r.TieBreakersSilent:
 		text = "%[1]s and %[2]s are in contact with each other. If %[2]s fails, %[1]s will not take over, because %[1]s cannot reach a tie-breaker."
 	case r.Shown() == ShownTogether:
 		text = "%[1]s and %[2]s are in contact with each other. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
 	case s == Listening:
 		text = r.whyListening(next)
-	case r.Shown() == ShownJoining && f.Stuck:
+	case r.Shown() == ShownJoining && f.LogStuck:
 		text = "%[1]s receives heartbeats from %[2]s but cannot join it, so nothing would fail over to %[1]s. " +
 			"Check the TCP connection between them, and the disks of both nodes."
 	case r.Shown() == ShownJoining:
@@ -221,7 +221,7 @@ func (r Report) Sentence() string {
 		}
 		text += "%[1]s takes over everything in " + r.TakesIn.String() + ", unless %[2]s responds. Until then, %[2]s has time to stop its resources. " +
 			r.confirmOrRepairAdvice("To take over sooner, "+confirmAdvice+".")
-		if r.Failure != "" {
+		if r.FenceError != "" {
 			text += " Fencing has failed (%[3]s) and is being retried."
 		}
 	case s.Apart() && f.RidingOut:
@@ -262,7 +262,7 @@ func (r Report) Sentence() string {
 		text = "%[1]s has lost contact with %[2]s. Until %[2]s is known to be off, " +
 			"%[1]s does not take over its services, and refuses configuration changes. " + next
 	}
-	failure := strings.TrimPrefix(r.Failure, "cannot fence "+r.Peer+": ")
+	failure := strings.TrimPrefix(r.FenceError, "cannot fence "+r.Peer+": ")
 	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, failure, r.TieBreakers) + r.proxyNote() + r.blockerNote()
 }
 
@@ -276,7 +276,7 @@ func (r Report) whyListening(next string) string {
 		return "%[1]s has just booted, and is checking whether %[2]s has taken over in the meantime."
 	case f.peerServesElsewhere():
 		return "%[1]s starts nothing, because %[2]s has taken over while %[1]s was off, and the cluster's members have changed since. " + joinAgain
-	case f.Addresses == Answered:
+	case f.PeerAddresses == Answered:
 		return waits + "a virtual IP is in use on the network. Check the links between the two nodes first. " + next
 	case f.TieBreaker == Unanswered:
 		return waits + "neither %[2]s nor a tie-breaker (%[4]s) answers. Check the network on %[1]s first. " + next
@@ -287,10 +287,10 @@ func (r Report) whyListening(next string) string {
 // Warnings are sentences about tie-breakers that would prevent a takeover, although nothing has failed yet.
 func (r Report) Warnings() []string {
 	switch {
-	case r.Own != "":
+	case r.OwnTieBreaker != "":
 		return []string{fmt.Sprintf("The tie-breaker %[3]s is an address of node %[1]s, so pinging it does not test %[1]s's network, and %[2]s cannot reach the address when %[1]s fails. "+
-			"Set the cluster option two-node-tiebreaker to the address of a third host, such as the gateway.", r.Node, r.Peer, r.Own)}
-	case r.Unanswered:
+			"Set the cluster option two-node-tiebreaker to the address of a third host, such as the gateway.", r.Node, r.Peer, r.OwnTieBreaker)}
+	case r.TieBreakersSilent:
 		return []string{fmt.Sprintf("Node %[1]s gets no answer when it pings the tie-breaker (%[3]s), so it will not take over automatically if %[2]s fails. "+
 			"Check the network and the firewall, or correct the cluster option two-node-tiebreaker.", r.Node, r.Peer, r.TieBreakers)}
 	}

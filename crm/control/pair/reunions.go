@@ -18,7 +18,7 @@ type Reunions struct {
 // After returns the counts after a decision.
 func (r Reunions) After(d Decision) Reunions {
 	f := d.Facts
-	peerActs := f.Contact != Silent && (f.Peer.Apart() || f.Peer == Meeting || f.Peer == Overruled)
+	peerActs := f.Contact != Silent && (f.PeerState.Apart() || f.PeerState == Meeting || f.PeerState == Overruled)
 	together := d.State == Together && f.peerIs(Together)
 	switch {
 	case d.State == Unpaired:

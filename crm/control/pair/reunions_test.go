@@ -4,7 +4,7 @@ import "testing"
 
 func TestReunions(t *testing.T) {
 	type step struct{ own, peer State }
-	const silent = states
+	const silent = stateCount
 	both := step{Together, Together}
 	for name, c := range map[string]struct {
 		steps       []step
@@ -22,9 +22,9 @@ func TestReunions(t *testing.T) {
 	} {
 		var r Reunions
 		for _, s := range c.steps {
-			f := Facts{Contact: InTouch, Peer: s.peer}
+			f := Facts{Contact: InTouch, PeerState: s.peer}
 			if s.peer == silent {
-				f = Facts{Contact: Silent, Peer: Together}
+				f = Facts{Contact: Silent, PeerState: Together}
 			}
 			r = r.After(Decision{State: s.own, Facts: f})
 		}

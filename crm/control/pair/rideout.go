@@ -18,7 +18,7 @@ func (o Observation) contactTimeout(t lease.Timing) time.Duration {
 // data. This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how long.
 func (o Observation) peerMayBeCountingDown() bool {
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
-	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
+	return o.InTouchByGrant && o.Settings.Takeover == Everything && tieBreakerWorks
 }
 
 // ownRideOutLeft returns how much longer a machine that must give up its resources may keep the costly ones. It uses the shorter

@@ -90,7 +90,7 @@ const usualRideOut = 6 * time.Second
 
 func TestWhoFencesWhenWithARideOut(t *testing.T) {
 	const s = time.Second
-	first := Order{Heavier: true, Opens: true}
+	first := Order{Heavier: true, GoesFirst: true}
 	for name, c := range map[string]struct {
 		order                      Order
 		power                      Power
@@ -113,7 +113,7 @@ func TestWhoFencesWhenWithARideOut(t *testing.T) {
 		m.Step(0, o)
 		o.Contact, o.DeviceBusy = Silent, false
 		m.Step(lease.DefaultDetectWithin, o)
-		o.Survey.Addresses, o.Power = answer(c.answers), c.power
+		o.Survey.PeerAddresses, o.Power = answer(c.answers), c.power
 		if c.rebooted {
 			o.PeerBoot++
 		}

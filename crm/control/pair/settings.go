@@ -37,8 +37,8 @@ type Settings struct {
 	Delay                        time.Duration // how long each machine leaves the other to cut its power
 	DeviceDelay, PeerDeviceDelay time.Duration // how long the devices wait before they fence the peer, and this machine
 	DeviceTimeout                time.Duration // the longest that a device may take to fence either machine
-	ByDisk                       bool          // a fence device writes to a shared disk (sbd)
-	Pinned                       bool          // services may be unable to move: a node is in standby or maintenance, or its mirror is outdated
+	UsesSBD                      bool          // a fence device writes to a shared disk (sbd)
+	FailoverMayBeBlocked         bool          // services may be unable to move: a node is in standby or maintenance, or its mirror is outdated
 	Until                        time.Time     // when a rule about the date changes an option; zero for never
 }
 
@@ -67,7 +67,7 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	s := Read(o)
 	nodes := withoutAuxiliaries(readNodes(root, now), o)
 	inMaintenance := slices.ContainsFunc(nodes, effective.InMaintenance)
-	s.Pinned = inMaintenance || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
+	s.FailoverMayBeBlocked = inMaintenance || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
 	switch {
 	case o.Maintenance():
 		s.Fencing, s.Takeover = false, Nothing
@@ -75,7 +75,7 @@ func Configure(root *cib.Element, now time.Time) Settings {
 		s = s.withNodeInMaintenance()
 	}
 	s.Until = o.Until
-	s.ByDisk = s.Fencing && hasSBD(configuration.Child("resources"))
+	s.UsesSBD = s.Fencing && hasSBD(configuration.Child("resources"))
 	return s
 }
 

@@ -178,11 +178,11 @@ func (s *site) survey(i int) Survey {
 	me := s.hosts[i]
 	peerAnswers := s.adjacent() && s.hosts[1-i].runs[address]
 	v := Survey{
-		Neighbour: answer(s.passesFrames(i)),
-		NoCarrier: me.port == unplugged,
-		Addresses: answer(peerAnswers && !me.runs[address]),
-		Vacant:    me.heard.HasAddress && !peerAnswers && me.port != unplugged,
-		Claimed:   peerAnswers && me.runs[address],
+		Neighbour:           answer(s.passesFrames(i)),
+		NoCarrier:           me.port == unplugged,
+		PeerAddresses:       answer(peerAnswers && !me.runs[address]),
+		PeerAddressesVacant: me.heard.HasAddress && !peerAnswers && me.port != unplugged,
+		OwnAddressClaimed:   peerAnswers && me.runs[address],
 	}
 	if s.tieBreaker {
 		v.TieBreaker = answer(s.pings(i))
@@ -209,8 +209,8 @@ func (s *site) observe(i int) Observation {
 		Names:    Names{siteNames[i], siteNames[1-i]},
 		Settings: Settings{Fencing: s.fencing, Takeover: s.takeover, Delay: 3 * tick, DeviceDelay: s.deviceDelay[i], PeerDeviceDelay: s.deviceDelay[1-i]},
 		VoteRole: me.voteRole, Armed: me.armed, Dirty: me.dirty, History: me.history, Applied: me.end, LastIndex: me.end, Committed: true,
-		Leased: s.shared() || s.state(i) == Alone, Policy: lease.PolicyIgnore, PeerPromise: lease.Record{GiveUp: 2 * tick}, Leaving: me.leaving,
-		ContactState: ContactState{PeerHeartbeat: me.heard, Current: true}, MeetResult: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
+		Leased: s.shared() || s.state(i) == Alone, Policy: lease.PolicyIgnore, PeerPromise: lease.Record{GiveUp: 2 * tick}, ShuttingDown: me.leaving,
+		ContactState: ContactState{PeerHeartbeat: me.heard, PeerKnowsWeStay: true}, MeetResult: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
 		Precheck: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
 	}
 	o.Settings.DeviceTimeout = s.timeout
@@ -240,7 +240,7 @@ func (s *site) observe(i int) Observation {
 	}
 	o.Order = o.order(me.sent.Rank, o.PeerHeartbeat.Rank)
 	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Rank, o.PeerHeartbeat.Rank) {
-		o.Order = Order{Unsure: true, Opens: o.hasLowerName(), RideOut: o.Order.RideOut}
+		o.Order = Order{Unsure: true, GoesFirst: o.hasLowerName(), RideOut: o.Order.RideOut}
 	}
 	o.Runs.HasAddress = me.runs[address]
 	for _, runs := range me.runs {
@@ -290,7 +290,7 @@ func (s *site) work(i int) {
 		me.machine.outage = outage{}
 		me.machine.flapping = flapping{}
 		d.Heartbeat.RidingOut = false
-		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
+		me.machine.logStalledFor = min(me.machine.logStalledFor, coarse.Patience+tick)
 		me.heard, me.sent = o.PeerHeartbeat, d.Heartbeat
 		me.sent.Seq, me.sent.Echo = 1, Stamp{}
 		me.actions, me.armed = d.Actions, d.Actions.Arm
@@ -298,7 +298,7 @@ func (s *site) work(i int) {
 		if s.lan && d.Actions.Beacon {
 			me.beacon = PeerBeacon{Seen: true, Beacon: d.Beacon}
 		}
-		me.history.Shared = d.Shared
+		me.history.Shared = d.SharedIndex
 		me.proof, me.attemptEnded = Nobody, false
 		me.talk = Untried
 		s.act(i, was, d)
@@ -320,11 +320,11 @@ func (s *site) act(i int, was State, d Decision) {
 		s.runBranch(i, d.State.Scope(Scope{}, d.Facts, d.DataWaitOver))
 	case d.State == Proven:
 		me.voteRole = OnlyVoter
-		me.history = History{Shared: me.history.Shared, Fork: me.end, Waited: d.Waited, Fresh: true}
+		me.history = History{Shared: me.history.Shared, Fork: me.end, Waited: d.ProofDelay, Fresh: true}
 		me.end++
 	case d.ResignationIsOver():
 		s.powerOff(i)
-	case d.Actions.Discard:
+	case d.Actions.DiscardLog:
 		me.disk, me.restored = disk{voteRole: Nonvoter}, false
 		s.boot(i)
 	case d.Actions.StopAll:
@@ -378,7 +378,7 @@ func (s *site) askDevice(i int) {
 	case me.attempt < s.deviceDelay[i]:
 		me.attempt += tick
 	case s.commands[1-i] > 0, me.pause > 0:
-	case me.machine.race.turn == 0: // it tries again in its next turn
+	case me.machine.race.turnLeft == 0: // it tries again in its next turn
 		me.agent = 0
 	case s.devicesFail:
 		me.attemptEnded = true
@@ -411,7 +411,7 @@ func (s *site) replicate(i int) {
 		me.dirty = false
 	}
 	switch {
-	case !s.connected(), me.voteRole == Nonvoter, me.actions.Withhold, peer.voteRole == OnlyVoter:
+	case !s.connected(), me.voteRole == Nonvoter, me.actions.WithholdLog, peer.voteRole == OnlyVoter:
 	case me.voteRole == Voter:
 		if me.end > peer.end {
 			peer.voteRole, peer.end = Voter, me.end

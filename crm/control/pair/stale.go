@@ -47,5 +47,5 @@ func (s Survey) PeerMayServe(together Survey) bool {
 	reachesSome := s.TieBreaker == Answered || s.Neighbour == Answered
 	lostTieBreaker := s.TieBreaker == Unanswered && together.TieBreaker != Unanswered
 	lostNeighbour := s.Neighbour == Unanswered && together.Neighbour == Answered
-	return s.Addresses == Answered || s.NoCarrier || !reachesSome && (lostTieBreaker || lostNeighbour)
+	return s.PeerAddresses == Answered || s.NoCarrier || !reachesSome && (lostTieBreaker || lostNeighbour)
 }

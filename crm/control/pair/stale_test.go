@@ -58,8 +58,8 @@ func TestPeerMayServe(t *testing.T) {
 		together, now Survey
 		want          bool
 	}{
-		"the peer is off":            {good, Survey{TieBreaker: Answered, Neighbour: Answered, Addresses: Unanswered}, false},
-		"it answers for its address": {good, Survey{Neighbour: Answered, Addresses: Answered}, true},
+		"the peer is off":            {good, Survey{TieBreaker: Answered, Neighbour: Answered, PeerAddresses: Unanswered}, false},
+		"it answers for its address": {good, Survey{Neighbour: Answered, PeerAddresses: Answered}, true},
 		"no carrier":                 {good, Survey{NoCarrier: true}, true},
 		"the router is lost":         {good, Survey{Neighbour: Unanswered}, true},
 		"the tie-breaker is lost":    {Survey{}, Survey{TieBreaker: Unanswered}, true},

@@ -32,7 +32,7 @@ func TestOwnPauseIsNoFaultOfTheLog(t *testing.T) {
 	m, _ := Start(lease.Default(), o.VoteRole, true)
 	m.Step(0, o)
 	o.Leased = false
-	if d := m.Step(12*time.Second, o); d.Facts.Stuck {
+	if d := m.Step(12*time.Second, o); d.Facts.LogStuck {
 		t.Errorf("it is stuck, and %s", d.State)
 	}
 }

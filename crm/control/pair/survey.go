@@ -20,18 +20,18 @@ type Survey struct {
 	// router on the network of the virtual IPs. Each is Unasked if there is no such host.
 	TieBreaker, Neighbour Answer
 	NoCarrier             bool       // this machine's link to that network is down
-	Addresses             Answer     // whether the peer may be answering for a virtual IP that does not run here
-	Vacant                bool       // the peer had addresses, and nobody answers for them
+	PeerAddresses         Answer     // whether the peer may be answering for a virtual IP that does not run here
+	PeerAddressesVacant   bool       // the peer had addresses, and nobody answers for them
 	Vacancy               Vacancy    // the addresses one by one; zero unless Addresses is Answered
-	Claimed               bool       // another host answers for an address of this machine
+	OwnAddressClaimed     bool       // another host answers for an address of this machine
 	InUse                 Claim      // an answer that has made Addresses Answered
-	Masked                bool       // the peer may not recognise this machine by any of its addresses
+	Unrecognizable        bool       // the peer may not recognise this machine by any of its addresses
 	Received              uint64     // the uplinks' count of incoming packets
 	Lacks, Holds          AddressSet // the addresses whose network this machine has lost, and those that it runs
 	Movable               AddressSet // the addresses that the peer would take if this machine stopped them; see [Taker.Movable]
 }
 
-func (s Survey) done() bool { return s.Addresses != Unasked }
+func (s Survey) done() bool { return s.PeerAddresses != Unasked }
 
 // Attachment is how a machine is connected to the network of an address, or to its default router.
 type Attachment struct {

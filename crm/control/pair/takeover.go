@@ -12,10 +12,10 @@ import (
 
 // takeover has those timers. [Machine.Step] calls its methods once in each step.
 type takeover struct {
-	tieBreaker    countdown // delays trusting a third host's answers after an outage, so that the peer can be heard first
-	neighbour     countdown // the same for a router's answers
-	carrier       countdown // the same for the link's carrier
-	answeredSince bool      // a tie-breaker has answered since the peer fell silent
+	tieBreaker            countdown // delays trusting a third host's answers after an outage, so that the peer can be heard first
+	neighbour             countdown // the same for a router's answers
+	carrier               countdown // the same for the link's carrier
+	answeredSincePeerLeft bool      // a tie-breaker has answered since the peer fell silent
 
 	claim    countdown // runs until it releases an address that another host answers for too
 	announce countdown // runs until it announces its addresses again meanwhile
@@ -56,7 +56,7 @@ func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts,
 	s.NoCarrier = !k.carrier.over()
 	f.Survey = s
 
-	k.answeredSince = o.Contact == Silent && (k.answeredSince || (s.done() && s.TieBreaker == Answered))
+	k.answeredSincePeerLeft = o.Contact == Silent && (k.answeredSincePeerLeft || (s.done() && s.TieBreaker == Answered))
 }
 
 // losesConflict reports whether this machine must release an address that another host answers for too. The machine with
@@ -70,26 +70,26 @@ func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observ
 	if tookData && r == Reachable {
 		wait += 2 * claimWait(t)
 	}
-	k.claim.run(elapsed, !o.Survey.Claimed, wait)
-	return o.Survey.Claimed && k.claim.over()
+	k.claim.run(elapsed, !o.Survey.OwnAddressClaimed, wait)
+	return o.Survey.OwnAddressClaimed && k.claim.over()
 }
 
 // spared reports whether a machine that reaches no tie-breaker may keep its services, because the silence does not point to
 // its own network (rule P14).
-func (k *takeover) spared(o Observation) bool {
-	blameless := k.answeredSince || o.PeerHeartbeat.NoTieBreaker
+func (k *takeover) mayKeepServices(o Observation) bool {
+	blameless := k.answeredSincePeerLeft || o.PeerHeartbeat.NoTieBreaker
 	switch o.Settings.Takeover {
 	case Addresses:
 		return blameless
 	case Everything: // a living peer takes the data unless this machine's addresses answer its probes
-		return blameless && o.Runs.HasAddress && !o.Survey.Masked && o.Survey.Neighbour == Answered
+		return blameless && o.Runs.HasAddress && !o.Survey.Unrecognizable && o.Survey.Neighbour == Answered
 	}
 	return false
 }
 
 // shouldAnnounce reports whether it is time to announce addresses that the other claimant should give up.
 func (k *takeover) shouldAnnounce(elapsed time.Duration, o Observation, t lease.Timing) bool {
-	due := o.Survey.Claimed && o.hasLowerName() && k.announce.over()
+	due := o.Survey.OwnAddressClaimed && o.hasLowerName() && k.announce.over()
 	k.announce.run(elapsed, due, t.DetectWithin/2)
 	return due
 }
@@ -97,7 +97,7 @@ func (k *takeover) shouldAnnounce(elapsed time.Duration, o Observation, t lease.
 // waitForData reports whether data may be taken: Facts.MayTake has been true without a break for dataWait.
 func (k *takeover) waitForData(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
 	switch {
-	case f.Covered:
+	case f.LogAllowsArming:
 		k.extraStopTime = 0
 	case s.givesUp():
 		k.extraStopTime = max(k.extraStopTime, o.Promise.GiveUp)

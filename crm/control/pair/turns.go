@@ -51,9 +51,9 @@ func (t turns) shifted(phase, by time.Duration) time.Duration {
 }
 
 // open reports whether this machine may begin an attempt at a phase, if all rounds were like the first.
-func (t turns) open(phase time.Duration, o Order) bool {
+func (t turns) mayBegin(phase time.Duration, o Order) bool {
 	phase %= t.round()
-	if !o.Opens {
+	if !o.GoesFirst {
 		phase -= t.peerLength
 	}
 	return 0 <= phase && phase < t.opening
@@ -63,7 +63,7 @@ func (t turns) open(phase time.Duration, o Order) bool {
 func (t turns) remainingInTurn(phase time.Duration, o Order) time.Duration {
 	for extra := range t.extensions() {
 		begins := t.peerLength + extra
-		if o.Opens {
+		if o.GoesFirst {
 			begins = 0
 		}
 		ends := begins + t.ownLength + extra - t.opening
@@ -77,7 +77,7 @@ func (t turns) remainingInTurn(phase time.Duration, o Order) time.Duration {
 
 // remainingBeforeFirstTurn returns for how long an attempt may run that begins untilFirst before the first turn (rule P16).
 func (t turns) remainingBeforeFirstTurn(untilFirst time.Duration, o Order) time.Duration {
-	if o.Opens {
+	if o.GoesFirst {
 		return untilFirst + t.remainingInTurn(0, o)
 	}
 	return max(0, untilFirst-t.opening)

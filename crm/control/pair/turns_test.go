@@ -14,8 +14,8 @@ func TestTurnsNeverOverlap(t *testing.T) {
 		var longest [2]time.Duration
 		for phase := time.Duration(0); phase < first.cycle(); phase += s / 2 {
 			later := (phase + first.opening) % second.cycle()
-			now := [2]time.Duration{first.remainingInTurn(phase, Order{Opens: true}), second.remainingInTurn(phase, Order{})}
-			soon := [2]time.Duration{first.remainingInTurn(later, Order{Opens: true}), second.remainingInTurn(later, Order{})}
+			now := [2]time.Duration{first.remainingInTurn(phase, Order{GoesFirst: true}), second.remainingInTurn(phase, Order{})}
+			soon := [2]time.Duration{first.remainingInTurn(later, Order{GoesFirst: true}), second.remainingInTurn(later, Order{})}
 			for i := range 2 {
 				longest[i] = max(longest[i], now[i])
 				if now[i] > 0 && now[1-i]+soon[1-i] > 0 {

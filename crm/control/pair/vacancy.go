@@ -25,10 +25,10 @@ func (g Segment) vacancy(probes []Probe, reach Reach) Vacancy {
 	for _, p := range probes {
 		free := p.Asked && !p.InBeacon && g.claimant(p, reach) == ""
 		switch {
-		case p.Here && !p.Peers:
+		case p.RunsHere && !p.RunsOnPeer:
 		case !free:
 			occupied = append(occupied, p.ID)
-		case p.Peers, p.Used:
+		case p.RunsOnPeer, p.Used:
 			vacant = append(vacant, p.ID)
 		}
 	}

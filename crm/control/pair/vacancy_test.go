@@ -13,13 +13,13 @@ import (
 func TestWhichAddressesAreVacant(t *testing.T) {
 	peer := []Responder{{MAC: "peer"}}
 	got := Segment{}.Summarize([]Probe{
-		{ID: "answers", Peers: true, Asked: true, Responders: peer},
-		{ID: "beacon", Peers: true, Asked: true, InBeacon: true},
-		{ID: "unasked", Peers: true},
-		{ID: "silent", Peers: true, Asked: true},
+		{ID: "answers", RunsOnPeer: true, Asked: true, Responders: peer},
+		{ID: "beacon", RunsOnPeer: true, Asked: true, InBeacon: true},
+		{ID: "unasked", RunsOnPeer: true},
+		{ID: "silent", RunsOnPeer: true, Asked: true},
 		{ID: "given-up", Used: true, Asked: true},
-		{ID: "taken", Here: true, Peers: true, Asked: true}, // before a reload
-		{ID: "own", Here: true, Used: true, Asked: true},
+		{ID: "taken", RunsHere: true, RunsOnPeer: true, Asked: true}, // before a reload
+		{ID: "own", RunsHere: true, Used: true, Asked: true},
 		{ID: "never-ran", Asked: true},
 	}, Addresses).Vacancy
 	if want := (Vacancy{"given-up silent taken", "answers beacon unasked"}); got != want {

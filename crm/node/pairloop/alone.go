@@ -17,16 +17,16 @@ import (
 func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced command.Fencing) {
 	var entries []command.Entry
 	switch template := p.entry(""); {
-	case d.Facts.Fenced || d.Facts.Confirmed:
+	case d.Facts.PeerFenced || d.Facts.PeerConfirmedOff:
 		lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // first as lost; otherwise the events would say that it has left
 		entries = append(lost.Entries(template), command.NodeUpdate{Node: peer, Clear: true, Fenced: fenced}.Entries(template)...)
 	case !p.cfg.Store.AwaitPromiseExpiry(ctx): // the peer may have been elected since: wait until this voter's promise has run out
 		return
-	case d.Facts.PeerHasWithdrawn():
+	case d.Facts.PeerGivesUpItsLog():
 		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(template)
 	}
 	p.retry(ctx, "continuing without "+peer, func() error {
-		if err := p.markProof(d.Waited); err != nil {
+		if err := p.markProof(d.ProofDelay); err != nil {
 			return err
 		}
 		defer wake.Nudge(p.wakeup)

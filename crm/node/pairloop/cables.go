@@ -71,6 +71,6 @@ func (p *Loop) placements(at attachments) (all []pair.Placement) {
 func (p *Loop) exposure() pair.Exposure {
 	e := p.cables.exposure
 	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.peerInfo.Spares[e.Kept]
-	e.Deaf = p.cables.unheard > maxMissedBeacons
+	e.BeaconMissing = p.cables.unheard > maxMissedBeacons
 	return e
 }

@@ -327,7 +327,7 @@ func (p *Loop) Pause(span time.Duration) (apart bool) {
 
 // hold renews or ends the lease that the daemon grants itself, as the decision says. The caller holds p.mu.
 func (p *Loop) hold() {
-	if p.decision.Actions.Hold > pair.Nothing {
+	if p.decision.Actions.HeldLease > pair.Nothing {
 		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.pause))
 	} else {
 		p.cfg.Permit.Hold(0)
@@ -360,12 +360,12 @@ func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) 
 
 // report returns the state of the pair for display. The caller holds p.mu.
 func (p *Loop) report() pair.Report {
-	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.learned.text,
-		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.lastPrecheck().TieBreaker == pair.Unanswered}
+	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, FenceError: p.failure, Proxied: p.learned.text,
+		TieBreakers: strings.Join(p.tieBreakers, ", "), TieBreakersSilent: p.lastPrecheck().TieBreaker == pair.Unanswered}
 	r.TakesIn = pair.WholeSeconds(p.decision.TakesIn)
 	r.Exposure = p.exposure()
 	if slices.Contains(p.tieBreakers, p.prechecked.own) { // the option may have been corrected since the last check
-		r.Own = p.prechecked.own
+		r.OwnTieBreaker = p.prechecked.own
 	}
 	return r
 }

@@ -78,7 +78,7 @@ func (p *Loop) PeersAddress(ctx context.Context, node string) (_ pair.Claim, inU
 	const reach = pair.Everything // a confirmation hands over the data too
 	g := p.segment()
 	s := g.Summarize(p.ask(ctx, p.addresses(node), g, reach), reach)
-	return s.InUse, s.Addresses == pair.Answered
+	return s.InUse, s.PeerAddresses == pair.Answered
 }
 
 // peerIsHeard reports whether a datagram has come within detect-within. The caller holds p.mu.

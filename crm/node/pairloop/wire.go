@@ -318,7 +318,7 @@ func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, rea
 				if g.NeedsPing(probe, reach) && !p.cfg.Wire.Has(probe.IP) { // a load balancer's backend has the address on lo
 					ctx, cancel := context.WithTimeout(ctx, addressPingWait)
 					defer cancel()
-					probe.Pinged = p.ping(ctx, []string{probe.IP}) == pair.Answered
+					probe.AnswersPing = p.ping(ctx, []string{probe.IP}) == pair.Answered
 				}
 				found[i] = probe
 			})
@@ -339,7 +339,7 @@ func (p *Loop) probe(ctx context.Context, a address, verify bool) pair.Probe {
 	}
 	unchecked := a.params["duplicate_check"] == "off"
 	return pair.Probe{
-		ID: a.id, IP: a.params["ip"], Here: a.here, Peers: a.peers, Unchecked: unchecked,
+		ID: a.id, IP: a.params["ip"], RunsHere: a.here, RunsOnPeer: a.peers, DuplicateCheckOff: unchecked,
 		Asked: err == nil, Responders: responders,
 	}
 }

@@ -17,7 +17,7 @@ func TestSharedCable(t *testing.T) {
 	exposed := pair.Exposure{Cable: "eth0", Lost: "192.0.2.10", Kept: "198.51.100.10"}
 	exposed.Own, exposed.Peers = "198.51.100.2", "198.51.100.1"
 	deaf := exposed
-	deaf.Deaf = true
+	deaf.BeaconMissing = true
 	for name, c := range map[string]struct {
 		config   string
 		exposure pair.Exposure

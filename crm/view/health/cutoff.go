@@ -149,9 +149,9 @@ func (c *finder) addPairWaits() {
 		p.Cause = sentences(p.Cause, namesWithVerb(silent, "is", "are")+" not responding either")
 	}
 	switch {
-	case r.Failure != "": // fencing the peer has failed
-		p.Handling, p.Remedy = problem.Retrying, c.passwordAdvice(r.Failure)
-	case c.Starting, r.ByItself(): // the wait will end without a person
+	case r.FenceError != "": // fencing the peer has failed
+		p.Handling, p.Remedy = problem.Retrying, c.passwordAdvice(r.FenceError)
+	case c.Starting, r.ResolvesByItself(): // the wait will end without a person
 		p.Handling = problem.Recovering
 	case r.State == pair.Provisional && p.Resources == nil: // all runs here, without proof that the peer is off
 		p.Handling = problem.Retrying
