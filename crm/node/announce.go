@@ -96,7 +96,7 @@ func (l *problemMonitor) run(ctx context.Context) {
 		unanswered := l.notYetServing(ctx, down, found)
 		l.mu.Lock()
 		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
-		leftToDC := func(p problem.Problem) bool { return inCIB(p) && role != leading }
+		leftToDC := func(p problem.Problem) bool { return followsFromCIB(p) && role != leading }
 		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), leftToDC), time.Now())
 		situation := alerts.Situation{At: time.Now(), Announced: l.book.Announced(), Changed: changes, Found: l.book.Open()}
 		l.mu.Unlock()
@@ -117,7 +117,7 @@ func (l *problemMonitor) withContext(s alerts.Situation, role responsibility, ab
 			return true
 		case role != leading:
 			return false
-		case inCIB(p), !slices.Contains(command.NodeNames(l.cib()), p.SeenBy): // a removed node never ends its problems
+		case followsFromCIB(p), !slices.Contains(command.NodeNames(l.cib()), p.SeenBy): // a removed node never ends its problems
 			return true
 		}
 		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)
@@ -143,17 +143,17 @@ func (l *problemMonitor) lost() (nodes []string) {
 	return nodes
 }
 
-func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
+func followsFromCIB(p problem.Problem) bool { return p.SeenBy == "" }
 
 // changeResponsibility takes over the open problems in the CIB when this node becomes DC, and drops them when it stops being DC.
 func (l *problemMonitor) changeResponsibility(from, to responsibility) {
 	switch {
 	case to == leading:
-		l.takeOver(inCIB)
+		l.takeOver(followsFromCIB)
 	case from == leading:
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.book.Forget(inCIB)
+		l.book.Forget(followsFromCIB)
 	}
 }
 
@@ -178,7 +178,7 @@ func (l *problemMonitor) absent(role responsibility) (nodes []string) {
 // adoptAbsentProblems takes over the critical problems that the absent nodes have announced, and drops those of nodes that are back.
 func (l *problemMonitor) adoptAbsentProblems(absent []string) {
 	l.mu.Lock()
-	l.book.Forget(func(p problem.Problem) bool { return !inCIB(p) && p.SeenBy != l.name })
+	l.book.Forget(func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != l.name })
 	l.mu.Unlock()
 	l.takeOver(func(p problem.Problem) bool {
 		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)

@@ -121,12 +121,12 @@ func (h *heartbeater) promiseTo(m lease.Renew) {
 	dc, term := h.permit.DC()
 	from := store.NodeOf(m.Leader)
 	isOwnDC := h.detector == nil && term == m.Term && dc == from
-	if !isOwnDC || h.keepsGrant || h.permit.MustSettle() {
+	if !isOwnDC || h.keepsRestartGrant || h.permit.MustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}
 	h.contact = h.clock() // count the DC as heard: if its grants are late, beats to all nodes would only add to its work
-	h.next.Set(h.permit.Pace() * 3 / 2)
+	h.beatAlarm.Set(h.permit.Pace() * 3 / 2)
 	h.send(from, lease.Encode(promise, h.nextBeat()))
 }
 

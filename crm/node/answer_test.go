@@ -39,7 +39,7 @@ func TestOnlyTheNewestBeatGetsAGrant(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
 		h, b := c.dc().heartbeater, c.nodes["b"]
-		h.do(func() {
+		h.update(func() {
 			old, other, newest := b.permit.Beat(0), c.nodes["c"].permit.Beat(0), b.permit.Beat(0)
 			var got []uint64
 			for _, m := range h.answers(b.addr(), old, other, newest) {
@@ -57,7 +57,7 @@ func TestNodeThatHearsItsDCBeatsToItAlone(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
 		h, dc := c.nodes["b"].heartbeater, c.dc()
-		h.do(func() {
+		h.update(func() {
 			h.contact = 0 // no grant has come for long
 			sent := h.answers(dc.addr(), lease.Renew{Leader: dc.Store().ID(), Term: dc.Store().DC().Term, Sent: dc.cfg.Clock(), Lease: h.timing.DCLease})
 			if len(sent) != 2 || !h.answered() {

@@ -67,7 +67,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	if err != nil {
 		return err
 	}
-	return failed(p.Reply.Err())
+	return asAPIError(p.Reply.Err())
 }
 
 const (
@@ -103,8 +103,8 @@ func (a *attributes) apply(w attrRequest) attrOutcome {
 	return attrOutcome{}
 }
 
-// uncommitted returns the private and the waiting values that are kept here.
-func (a *attributes) uncommitted() []attrs.Change {
+// notInCIB returns the private and the waiting values that are kept here.
+func (a *attributes) notInCIB() []attrs.Change {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.table.All()
@@ -188,7 +188,7 @@ func (a *attributes) run(ctx context.Context) {
 // Attrs implements apiserver.Backend. A value that waits to be written counts, not the old one in the CIB.
 func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, error) {
 	found := a.committedAttrs(ctx, node, name)
-	for _, ch := range append(a.uncommitted(), a.uncommittedElsewhere(ctx, node)...) {
+	for _, ch := range append(a.notInCIB(), a.uncommittedElsewhere(ctx, node)...) {
 		if ch.Value == nil {
 			delete(found, ch.Key)
 		} else {
@@ -214,10 +214,10 @@ func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[
 	if s.Index >= a.gateway.knownIndex.Load() {
 		return attributesOf(s.CIB)
 	}
-	fresh, err := ask(ctx, a.gateway, func() ([]api.Attr, error) { return nil, errNoDC },
+	fresh, err := askDC(ctx, a.gateway, func() ([]api.Attr, error) { return nil, errNoDC },
 		func(ctx context.Context, dc *api.Client) ([]api.Attr, error) { return dc.Attrs(ctx, node, name) })
 	if err != nil {
-		return attributesOf(a.gateway.caughtUp(ctx).CIB)
+		return attributesOf(a.gateway.awaitOwnWrites(ctx).CIB)
 	}
 	found := map[attrs.Key]string{}
 	for _, f := range fresh {

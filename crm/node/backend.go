@@ -26,8 +26,8 @@ type backend struct {
 
 var _ apiserver.Backend = backend{}
 
-// failed turns an error of the CIB into one of the API. nil stays nil.
-func failed(err error) error {
+// asAPIError turns an error of the CIB into one of the API. nil stays nil.
+func asAPIError(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -14,13 +14,13 @@ import (
 
 // beatInfo is what the DC knows about a node from its beats.
 type beatInfo struct {
-	age         time.Duration // since the last sign of life
-	applied     uint64        // log index of its CIB
-	incarnation uint64        // run of its daemon
-	beat        uint64        // the sequence number of its newest beat
-	losses      int           // how often it was lost in this term
-	restart     bool          // it asks for a restart grant
-	stalled     bool          // a write to its disk hangs
+	age            time.Duration // since the last sign of life
+	applied        uint64        // log index of its CIB
+	incarnation    uint64        // run of its daemon
+	beat           uint64        // the sequence number of its newest beat
+	losses         int           // how often it was lost in this term
+	asksForRestart bool          // it asks for a restart grant
+	stalled        bool          // a write to its disk hangs
 }
 
 // beatInfos has the beatInfo of each node.
@@ -45,8 +45,8 @@ func (h *beatInfos) ages() map[string]time.Duration {
 	return ages
 }
 
-// survey asks some nodes for a beat, and returns the current beat ages. The controller checks them before fencing.
-func (h *heartbeater) survey(ask []string) controller.HeartbeatReport {
+// heartbeatReport asks some nodes for a beat, and returns the current beat ages. The controller checks them before fencing.
+func (h *heartbeater) heartbeatReport(ask []string) controller.HeartbeatReport {
 	for _, node := range ask {
 		h.send(node, lease.Encode(lease.Hello{DC: h.name, Term: h.store.DC().Term})) // if it is lost, the next survey repeats it
 	}
@@ -64,8 +64,8 @@ func (h *heartbeater) survey(ask []string) controller.HeartbeatReport {
 	return found
 }
 
-// misses reports whether this node is DC and has had no sign of life from a node for detect-within.
-func (h *heartbeater) misses(node string) bool {
+// isSilent reports whether this node is DC and has had no sign of life from a node for detect-within.
+func (h *heartbeater) isSilent(node string) bool {
 	age, heard := h.heard.ages()[node]
 	return h.heard.Load() != nil && (!heard || age >= h.timing.DetectWithin)
 }

@@ -41,7 +41,7 @@ var padding = strings.Repeat(" ", 10<<10)
 const slowRequest = time.Second
 
 // checker makes and answers checks, and watches this node's other requests for a reason to make one.
-type checker struct {
+type tcpChecker struct {
 	fabric      transport.Fabric
 	incarnation uint64
 	idle        func(context.Context) bool // no resource runs here
@@ -52,12 +52,12 @@ type checker struct {
 	last   bool                           // the last request to any node has failed
 }
 
-func newChecker(f transport.Fabric, incarnation uint64, idle func(context.Context) bool) *checker {
-	return &checker{fabric: f, incarnation: incarnation, idle: idle, open: map[string]map[*time.Time]bool{}, failed: map[string]bool{}}
+func newTCPChecker(f transport.Fabric, incarnation uint64, idle func(context.Context) bool) *tcpChecker {
+	return &tcpChecker{fabric: f, incarnation: incarnation, idle: idle, open: map[string]map[*time.Time]bool{}, failed: map[string]bool{}}
 }
 
 // begin records the start of a request to a node. Call end with the outcome; a request that is cancelled early is no failure.
-func (c *checker) begin(node string) (end func(error)) {
+func (c *tcpChecker) begin(node string) (end func(error)) {
 	began := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,14 +76,14 @@ func (c *checker) begin(node string) (end func(error)) {
 }
 
 // noteFailure notes a failed request to a node's API. Those may take any time, so they are not watched while they are open.
-func (c *checker) noteFailure(node string) {
+func (c *tcpChecker) noteFailure(node string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failed[node] = true
 }
 
-// suspects reports whether requests to a node fail or are slow.
-func (c *checker) suspects(node string) bool {
+// requestsFail reports whether requests to a node fail or are slow.
+func (c *tcpChecker) requestsFail(node string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for began := range c.open[node] {
@@ -94,19 +94,19 @@ func (c *checker) suspects(node string) bool {
 	return c.failed[node]
 }
 
-// unreached reports whether requests to the DC fail or are slow. After a change of DC, the last failure counts until a request
+// cannotReachDC reports whether requests to the DC fail or are slow. After a change of DC, the last failure counts until a request
 // succeeds.
-func (c *checker) unreached(dc string) bool {
+func (c *tcpChecker) cannotReachDC(dc string) bool {
 	c.mu.Lock()
 	last := c.last
 	c.mu.Unlock()
-	return last || c.suspects(dc)
+	return last || c.requestsFail(dc)
 }
 
 // watchedTransport is a transport whose requests the checker watches.
 type watchedTransport struct {
 	*http.Transport
-	by *checker
+	by *tcpChecker
 }
 
 func (w watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -117,7 +117,7 @@ func (w watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // check sends full-sized packets to a node and back. It uses new connections, because a firewall may block only those.
-func (c *checker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Trouble) {
+func (c *tcpChecker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Trouble) {
 	a, err := c.exchange(ctx, node, within, checkMessage{Within: within * 3 / 4})
 	switch {
 	case err != nil:
@@ -129,7 +129,7 @@ func (c *checker) check(ctx context.Context, node string, within time.Duration) 
 }
 
 // exchange sends one checkMessage over a new connection. An HTTP error still shows that TCP works.
-func (c *checker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
+func (c *tcpChecker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
 	end := c.begin(node)
 	defer func() { end(err) }()
 	ctx, cancel := context.WithTimeout(ctx, within)
@@ -158,7 +158,7 @@ func (c *checker) exchange(ctx context.Context, node string, within time.Duratio
 }
 
 // takeCheck answers a check.
-func (c *checker) takeCheck(r *http.Request, m checkMessage) (int, any) {
+func (c *tcpChecker) takeCheck(r *http.Request, m checkMessage) (int, any) {
 	var err error
 	if m.Within > 0 {
 		_, err = c.exchange(r.Context(), transport.RequestPeer(r), m.Within, checkMessage{})

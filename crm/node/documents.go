@@ -37,7 +37,7 @@ type documents struct {
 // node's own copy is up to date, except for a large CIB.
 func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
-		s := d.gateway.caughtUp(ctx)
+		s := d.gateway.awaitOwnWrites(ctx)
 		s.CIB = d.local.shownCIB(s)
 		return cibReply(s, s.CIB.Root(), false), nil
 	}
@@ -84,7 +84,7 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 	var r api.CIBReply
 	var err error
 	wake.Until(ctx, dcRetry, func() (answered bool) {
-		r, err = ask(ctx, d.gateway, func() (api.CIBReply, error) {
+		r, err = askDC(ctx, d.gateway, func() (api.CIBReply, error) {
 			s, err := d.store.Read(ctx)
 			if err != nil {
 				return api.CIBReply{}, err

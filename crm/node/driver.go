@@ -26,16 +26,16 @@ type driver struct {
 	log    *slog.Logger
 	store  driverStore
 
-	ctl         *controller.Controller
-	events      *wake.Queue[controller.Event]
-	gateway     *gateway
-	dispatcher  *dispatcher
-	inquirer    inquirer
-	fences      *fences
-	inputs      *inputs
-	survey      func(ask []string) controller.HeartbeatReport
-	recordEvent func(command.Told)
-	changed     func() // the snapshot has another state or index
+	controller      *controller.Controller
+	events          *wake.Queue[controller.Event]
+	gateway         *gateway
+	dispatcher      *dispatcher
+	inquirer        inquirer
+	fences          *fences
+	inputs          *inputs
+	heartbeatReport func(ask []string) controller.HeartbeatReport
+	recordEvent     func(command.Told)
+	snapshotChanged func() // the snapshot has another state or index
 
 	snapshot atomic.Pointer[controller.Snapshot] // for the other parts
 
@@ -71,11 +71,11 @@ func (d *driver) run(ctx context.Context) {
 			d.step(e)
 		}
 		d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
-		if at := d.ctl.Wake(); !at.IsZero() && !time.Now().Before(at) {
+		if at := d.controller.Wake(); !at.IsZero() && !time.Now().Before(at) {
 			d.step(controller.Tick{})
 		}
 		d.publish()
-		if at := d.ctl.Wake(); !at.IsZero() {
+		if at := d.controller.Wake(); !at.IsZero() {
 			timer.Reset(max(time.Millisecond, time.Until(at)))
 		} else {
 			timer.Reset(time.Hour)
@@ -134,7 +134,7 @@ func (d *driver) step(e controller.Event) {
 			return
 		}
 	}
-	for _, effect := range d.ctl.Step(e, time.Now()) {
+	for _, effect := range d.controller.Step(e, time.Now()) {
 		switch f := effect.(type) {
 		case controller.Propose:
 			d.proposals.Post(f)
@@ -153,11 +153,11 @@ func (d *driver) step(e controller.Event) {
 		case controller.WatchPower:
 			d.watchPower(f.Node)
 		case controller.RequestHeartbeatReport:
-			defer func() { d.step(d.survey(f.Ask)) }() // after the remaining effects, to keep their order
+			defer func() { d.step(d.heartbeatReport(f.Ask)) }() // after the remaining effects, to keep their order
 		case controller.WatchdogDone:
 			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
-			d.inputs.save(inputName(d.ctl.Snapshot().Term, f.Transition), f)
+			d.inputs.save(inputName(d.controller.Snapshot().Term, f.Transition), f)
 		case controller.ReportEvent:
 			d.recordEvent(f.Told)
 		case controller.LogLine:
@@ -202,9 +202,9 @@ func (d *driver) fence(f controller.Fence) {
 }
 
 func (d *driver) publish() {
-	s := d.ctl.Snapshot()
+	s := d.controller.Snapshot()
 	if old := d.snapshot.Swap(&s); old.State != s.State || old.Index != s.Index {
-		d.changed()
+		d.snapshotChanged()
 	}
 }
 

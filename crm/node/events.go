@@ -170,7 +170,7 @@ func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (
 
 // Events implements apiserver.Backend. Every node has all events.
 func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
-	h.gateway.caughtUp(ctx)
+	h.gateway.awaitOwnWrites(ctx)
 	h.events.CatchUp()
 	out, _ := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
 	return out, nil

@@ -61,8 +61,8 @@ type fences struct {
 	limiter fencing.Limiter
 }
 
-// lastRun returns the highest incarnation (run of the daemon) that a node can reach without a reboot. Fencing ends all such runs.
-func (f *fences) lastRun(node string) uint64 {
+// lastIncarnationOfBoot returns the highest incarnation (run of the daemon) that a node can reach without a reboot. Fencing ends all such runs.
+func (f *fences) lastIncarnationOfBoot(node string) uint64 {
 	run := command.RecordOf(f.cib(), node).Incarnation
 	if h, ok := f.heartbeater.heard.all()[node]; ok {
 		run = h.incarnation
@@ -82,7 +82,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	r.Reason = cmp.Or(reason, "an administrator asked for it")
 	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
 	end := f.history.Begin(e)
-	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}
+	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastIncarnationOfBoot(r.Target), By: alerts.By(e)}
 	var proof *command.Fencing
 	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
 	defer func() { prove(proof) }()
@@ -96,7 +96,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	switch {
 	case done.On:
 	case err == nil: // only a device gives proof: a watchdog does not reset a machine that has stopped everything
-		f.heartbeater.fenced(r.Target, done.Run)
+		f.heartbeater.noteFenced(r.Target, done.Run)
 		proof = &command.Fencing{At: time.Now(), Cause: r.Reason, By: done.By}
 	case errors.Is(err, fencing.ErrNoDevice) && f.mode().Needs(r.Target):
 		err = fmt.Errorf("%w; in a two-node cluster, only a device that cuts the power or resets the machine counts as fencing", err)
@@ -169,7 +169,7 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 		return err // fail early, so that the target does not lose its lease for nothing
 	}
 	term := f.store.DC().Term
-	release := f.heartbeater.withhold(target)
+	release := f.heartbeater.withholdLease(target)
 	defer release()
 	done := make(chan error, 1)
 	f.post(controller.LeaseWithheld{Target: target, Caller: done})
@@ -184,8 +184,8 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 	}
 }
 
-// setup reads the devices and levels for a target. This node is the first choice for running a device, then the others that are online.
-func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
+// deviceSetup reads the devices and levels for a target. This node is the first choice for running a device, then the others that are online.
+func (f *fences) deviceSetup(c *cib.CIB, target string) (s fencing.Setup) {
 	online := []string{f.name}
 	for r := range command.Records(c) {
 		if r.Name != f.name && r.Online {
@@ -200,15 +200,15 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 // byDevices carries out a request with the configured devices.
 func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
 	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), fencing.Share(f.name, r.Target)
-	setup := f.setup(c, r.Target)
+	setup := f.deviceSetup(c, r.Target)
 	if r.Action != "on" && f.mode().Needs(r.Target) {
 		setup = setup.ByPower()
 	}
-	return fencing.Fence(ctx, setup, r, f.limiter.Around(f.run))
+	return fencing.Fence(ctx, setup, r, f.limiter.Around(f.runDevice))
 }
 
-// run is a fencing.Runner: it uses the first of the device's nodes that can be reached and has the agent.
-func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, string) {
+// runDevice is a fencing.Runner: it uses the first of the device's nodes that can be reached and has the agent.
+func (f *fences) runDevice(ctx context.Context, call fencing.Call) (resources.Result, string) {
 	call = call.WithBoot(f.newestBoot)
 	tried := resources.Result{Status: resources.StatusNoFenceDevice, Reason: "no online node can run this fence device"}
 	for _, node := range call.Device.Nodes {
@@ -227,10 +227,10 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 	return tried, ""
 }
 
-// forDC runs a device at the DC's request. If the DC is the target and this node's peer, this node also records the proof,
+// runForDC runs a device at the DC's request. If the DC is the target and this node's peer, this node also records the proof,
 // because nobody else will learn of the success.
-func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result {
-	if !f.mode().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
+func (f *fences) runForDC(ctx context.Context, call fencing.Call) resources.Result {
+	if !f.mode().Needs(call.Target) || !f.deviceSetup(f.cib(), call.Target).Suffices(call) {
 		return f.runLocally(ctx, call)
 	}
 	ctx, release := f.proofs.Outlast(ctx, call.Target)
@@ -239,7 +239,7 @@ func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result 
 	e := fencing.Event{Target: call.Target, Action: call.Action, Client: ownClient, Origin: call.Target, Reason: reason, Requested: time.Now()}
 	prove := f.proofs.BeginFencing(call.Target, sourceOf(ownClient))
 	res := f.runToCompletion(ctx, call)
-	if !fencing.HasFenced(ctx, call, res, f.run) {
+	if !fencing.HasFenced(ctx, call, res, f.runDevice) {
 		prove(nil)
 		return res
 	}
@@ -256,8 +256,8 @@ func (f *fences) runLocally(ctx context.Context, call fencing.Call) resources.Re
 	return f.power.Use(ctx, call)
 }
 
-// agent runs a fence agent once.
-func (f *fences) agent(ctx context.Context, call fencing.Call) resources.Result {
+// runAgent runs a fence agent once.
+func (f *fences) runAgent(ctx context.Context, call fencing.Call) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	res := f.fencer.Fence(ctx, call)

@@ -29,7 +29,7 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 		return api.FenceEvent{}, &api.Error{Code: api.CodeUsage,
 			Message: "a device can be corrected for one fencing only while a pair waits for that node: change the device's configuration instead"}
 	}
-	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
+	return askDC(ctx, f.gateway, func() (api.FenceEvent, error) {
 		if e, ok := f.recentFencing(r); ok {
 			return e, nil
 		}
@@ -58,7 +58,7 @@ func (f *fences) fencePeer(ctx context.Context, r api.FenceRequest) (api.FenceEv
 	if err != nil {
 		return e, err
 	}
-	return e, failed(f.proofs.AwaitAlone(ctx))
+	return e, asAPIError(f.proofs.AwaitAlone(ctx))
 }
 
 // correction validates a request's one-time override of device parameters. Only root may make one, because a changed
@@ -72,7 +72,7 @@ func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.
 		return c, &api.Error{Code: api.CodePrivilege, Message: fmt.Sprintf("user %s may not correct a fence device: run as root", caller.User)}
 	}
 	c = fencing.Correction(*r.Correction)
-	if c.Device, err = c.DeviceIn(f.setup(f.lastKnown(), r.Target), r.Target); err != nil {
+	if c.Device, err = c.DeviceIn(f.deviceSetup(f.lastKnown(), r.Target), r.Target); err != nil {
 		return c, &api.Error{Code: api.CodeUsage, Message: err.Error()}
 	}
 	f.recordUserEvent(ctx, r.Target, false, fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device))
@@ -120,7 +120,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 			"power that machine off first, then confirm again", target, claim.MAC, claim.IP)}
 	}
 	if ctx.Err() != nil { // the probe was cut short, so the target's silence proves nothing
-		return failed(context.Cause(ctx))
+		return asAPIError(context.Cause(ctx))
 	}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: command.ConfirmedByHand, Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
@@ -135,7 +135,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		if err == nil {
 			f.recordUserEvent(ctx, target, false, confirmed)
 		}
-		return failed(err)
+		return asAPIError(err)
 	}
 	if peer := f.mode().Needed; target == f.name && peer != "" {
 		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, peer)}
@@ -143,16 +143,16 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	if waiting := refuseWaiting(f.mode()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
 	}
-	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
+	_, err := askDC(ctx, f.gateway, func() (struct{}, error) {
 		if !slices.Contains(command.NodeNames(f.cib()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
-		if !f.heartbeater.misses(target) {
+		if !f.heartbeater.isSilent(target) {
 			return struct{}{}, stillUp
 		}
 		f.addToHistory(e, "a human", nil)
 		f.recordUserEvent(ctx, target, false, confirmed)
-		f.heartbeater.fenced(target, f.lastRun(target))
+		f.heartbeater.noteFenced(target, f.lastIncarnationOfBoot(target))
 		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
@@ -185,7 +185,7 @@ func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 	if waitsAlone(f.mode()) {
 		return append([]api.FenceEvent{}, f.history.List(target)...), nil
 	}
-	return ask(ctx, f.gateway, func() ([]api.FenceEvent, error) {
+	return askDC(ctx, f.gateway, func() ([]api.FenceEvent, error) {
 		return append([]api.FenceEvent{}, f.history.List(target)...), nil
 	}, func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
 		return dc.FenceHistory(ctx, target)
@@ -193,7 +193,7 @@ func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 }
 
 func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
+	_, err := askDC(ctx, f.gateway, func() (struct{}, error) {
 		f.history.Forget(target)
 		f.recordUserEvent(ctx, target, false, "deleted the fencing history of "+cmp.Or(target, "all nodes"))
 		return struct{}{}, nil
@@ -206,7 +206,7 @@ func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 // FenceDevices lists the devices that may be able to fence target, or all devices if target is "".
 func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
 	c := f.lastKnown()
-	setup := f.setup(c, target)
+	setup := f.deviceSetup(c, target)
 	level := map[string]int{}
 	for _, l := range setup.Levels {
 		for _, id := range l.Devices {

@@ -27,8 +27,8 @@ func (f *fences) answers(ctx context.Context, node string, within time.Duration)
 	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil
 }
 
-// refute is called when a device reports a node as off. If the node still answers, it records the false report and returns true.
-func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
+// refuteOff is called when a device reports a node as off. If the node still answers, it records the false report and returns true.
+func (f *fences) refuteOff(ctx context.Context, call fencing.Call) bool {
 	if !f.stillAnswers(ctx, call.Target) {
 		return false
 	}
@@ -45,7 +45,7 @@ func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 
 // stillAnswers reports whether a node answers a request. It delays a fencing, so it skips a node known to be silent.
 func (f *fences) stillAnswers(ctx context.Context, node string) bool {
-	silent := f.heartbeater.misses(node)
+	silent := f.heartbeater.isSilent(node)
 	if f.mode().Needs(node) {
 		_, heard := f.proofs.Heard(node)
 		silent = !heard
@@ -67,7 +67,7 @@ const askPowerEvery = time.Second
 // watchPower polls the fence device of a silent node. If the node is off, the DC stops waiting for it to return.
 func (f *fences) watchPower(ctx context.Context, node string) {
 	if f.awaitOff(ctx, node) {
-		f.heartbeater.do(func() {
+		f.heartbeater.update(func() {
 			if f.heartbeater.detector != nil {
 				f.heartbeater.detector.SeenOff(node)
 			}
@@ -77,7 +77,7 @@ func (f *fences) watchPower(ctx context.Context, node string) {
 
 // awaitOff asks the fence devices until they say that a node is off. It returns false when ctx is done.
 func (f *fences) awaitOff(ctx context.Context, node string) bool {
-	for !fencing.SeenOff(ctx, f.setup(f.lastKnown(), node).ByPower(), node, f.limiter.Around(f.run)) {
+	for !fencing.SeenOff(ctx, f.deviceSetup(f.lastKnown(), node).ByPower(), node, f.limiter.Around(f.runDevice)) {
 		if !wake.Sleep(ctx, askPowerEvery) {
 			return false
 		}

@@ -33,7 +33,7 @@ type gateway struct {
 
 	fabric  transport.Fabric
 	rpc     caller
-	checker *checker
+	checker *tcpChecker
 
 	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
 	leader     atomic.Pointer[leader] // client for the API of the node that leads
@@ -140,9 +140,9 @@ func (g *gateway) noteIndex(index uint64) {
 	}
 }
 
-// caughtUp returns this node's copy of the CIB once it has every change that was committed through this node, so that users read
+// awaitOwnWrites returns this node's copy of the CIB once it has every change that was committed through this node, so that users read
 // their own writes. After detect-within it returns the copy as it is.
-func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
+func (g *gateway) awaitOwnWrites(ctx context.Context) store.Snapshot {
 	s := g.store.Snapshot()
 	known := g.knownIndex.Load()
 	if s.Index >= known {
@@ -254,9 +254,9 @@ func (g *gateway) client(role, node string) *api.Client {
 	return api.NewClientDialer(role+" "+node, func(ctx context.Context) (net.Conn, error) { return g.fabric.Dial(ctx, node, transport.ProtoAPI) })
 }
 
-// ask has the DC answer a request: it calls here if this node is the DC, and otherwise there, with a client for the DC. A request
+// askDC has the DC answer a request: it calls here if this node is the DC, and otherwise there, with a client for the DC. A request
 // is forwarded only once.
-func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there func(context.Context, *api.Client) (T, error)) (T, error) {
+func askDC[T any](ctx context.Context, g *gateway, here func() (T, error), there func(context.Context, *api.Client) (T, error)) (T, error) {
 	var none T
 	dc, err := g.dc()
 	switch {
@@ -326,7 +326,7 @@ func (g *gateway) write(ctx context.Context, e command.Entry) (proposeResult, er
 	case errors.Is(err, errNoDC):
 		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + g.noDCRemedy()}
 	}
-	return p, failed(err)
+	return p, asAPIError(err)
 }
 
 // noDCRemedy is added to errors when no DC came back in time.

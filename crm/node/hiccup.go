@@ -22,7 +22,7 @@ const errBack = fencing.Cancelled("the node responded again before the fence dev
 func (h *heartbeater) stillLost(ctx context.Context, node string) error {
 	for {
 		presence := lease.Absent
-		h.do(func() {
+		h.update(func() {
 			if h.detector != nil {
 				presence = h.detector.Presence(h.clock(), node)
 			}
@@ -60,10 +60,10 @@ func (h *heartbeater) reportHiccup(node string, length time.Duration) {
 	if length < h.timing.DetectWithin || length > h.timing.DetectWithin+span || h.mode().Paired {
 		return
 	}
-	h.recordEvent(hiccup(node, length, span))
+	h.recordEvent(hiccupEvent(node, length, span))
 }
 
-func hiccup(node string, length, rideOut time.Duration) command.Told {
+func hiccupEvent(node string, length, rideOut time.Duration) command.Told {
 	return command.Told{Kind: events.KindHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }

@@ -29,17 +29,17 @@ type host struct {
 	cib    func() *cib.CIB
 	mode   func() pair.Mode
 
-	witness     bool
-	liveness    *liveness
-	gateway     *gateway
-	documents   *documents
-	voters      *voterManager
-	departure   *departure
-	heard       *beatInfos
-	joinChecker *joinChecker
-	probation   probation
-	withhold    func(node string) (release func()) // keeps a node from getting a lease
-	suspects    func() []string
+	witness       bool
+	liveness      *liveness
+	gateway       *gateway
+	documents     *documents
+	voters        *voterManager
+	departure     *departure
+	heard         *beatInfos
+	joinChecker   *joinChecker
+	probation     probation
+	withholdLease func(node string) (release func()) // keeps a node from getting a lease
+	suspects      func() []string
 }
 
 // responds reports whether a node is online, and not known to be silent.
@@ -116,7 +116,7 @@ func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 
 // enrol adds a node first to the CIB, so that the DC knows it when it asks for a lease, and then to raft.
 func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
-	if err := h.configure(ctx, e); err != nil {
+	if err := h.putInCIB(ctx, e); err != nil {
 		return err
 	}
 	add := h.store.AddNonvoter
@@ -133,9 +133,9 @@ func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
 	return add(ctx, e.RaftID, e.Addr)
 }
 
-// configure adds a node to the CIB, or changes whether it is a witness. A witness never runs anything: it is always in
+// putInCIB adds a node to the CIB, or changes whether it is a witness. A witness never runs anything: it is always in
 // standby and is not probed.
-func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
+func (h *host) putInCIB(ctx context.Context, e cluster.Entrant) error {
 	for {
 		c := h.cib()
 		op, needed := command.AddNode(c, e.Name, e.Witness)
@@ -163,7 +163,7 @@ func (h *host) markWitness(ctx context.Context) {
 	for wake.Next(ctx, voterInterval) {
 		changed := h.store.Snapshot().Next
 		if h.isWronglyMarked() {
-			_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
+			_ = h.putInCIB(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
 		} else {
 			wake.On(ctx, changed)
 		}
@@ -214,7 +214,7 @@ func (h *host) keepMembers(ctx context.Context) {
 			continue
 		}
 		h.log.Warn("a cluster node was missing from the CIB; adding it again", "node", name)
-		if err := h.configure(ctx, cluster.Entrant{Name: name}); err != nil && ctx.Err() == nil {
+		if err := h.putInCIB(ctx, cluster.Entrant{Name: name}); err != nil && ctx.Err() == nil {
 			h.log.Warn("a cluster node is missing from the CIB and could not be added again", "node", name, "err", err)
 		}
 	}

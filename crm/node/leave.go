@@ -118,7 +118,7 @@ func (d *departure) resign(ctx context.Context) {
 func (d *departure) passVote(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
-	d.gateway.caughtUp(ctx) // the order to leave may have overtaken this node's own request
+	d.gateway.awaitOwnWrites(ctx) // the order to leave may have overtaken this node's own request
 	for d.store.Voters().Has(d.name) && d.permit.Remaining() > 0 {
 		change, due := d.voters.expected()
 		if change.ID == d.store.ID() {
@@ -200,7 +200,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 // the request when it first hears this run of the daemon, and with all other attributes if it takes the node for lost.
 func (d *departure) awaitOrder(ctx context.Context) error {
 	for asked := false; ; asked = true {
-		s := d.gateway.caughtUp(ctx)
+		s := d.gateway.awaitOwnWrites(ctx)
 		if _, requested := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !requested || !asked {
 			asking, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
 			err := d.gateway.askToShutDown(asking, d.name)

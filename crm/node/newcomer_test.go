@@ -19,7 +19,7 @@ func TestNewcomerIsNotFenced(t *testing.T) {
 			c.until("settled", c.settled)
 			time.Sleep(time.Minute) // the DC no longer waits for those who have not come yet
 			dc := c.dc()
-			if err := dc.host.configure(t.Context(), cluster.Entrant{Name: "d"}); err != nil {
+			if err := dc.host.putInCIB(t.Context(), cluster.Entrant{Name: "d"}); err != nil {
 				t.Fatal(err)
 			}
 			if comes {

@@ -336,7 +336,7 @@ func TestWitnessOfAKnownName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.until("settled", c.settled)
-		if err := c.dc().host.configure(t.Context(), cluster.Entrant{Name: "c", Witness: true}); err != nil {
+		if err := c.dc().host.putInCIB(t.Context(), cluster.Entrant{Name: "c", Witness: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.until("c is a witness", func() bool {

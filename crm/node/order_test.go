@@ -174,7 +174,7 @@ func TestOrdersGoTogether(t *testing.T) {
 	one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
 	posted := wake.NewQueue[controller.Event]()
-	d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, sending: make(chan struct{}, maxOrderRequests)}
+	d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, requestSlots: make(chan struct{}, maxOrderRequests)}
 	d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
 	term, end := context.WithCancel(t.Context())
 	d.begin(term)

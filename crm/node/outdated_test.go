@@ -116,7 +116,7 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 // The node may be starting the resource, so the DC must not take the order for one that had no effect.
 func TestUnansweredOrderIsNotWithdrawn(t *testing.T) {
 	broken := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, io.ErrUnexpectedEOF }}
-	c := &dispatcher{name: "a", rpc: caller{&http.Client{Transport: broken}}, heard: &beatInfos{}, sending: make(chan struct{}, 1)}
+	c := &dispatcher{name: "a", rpc: caller{&http.Client{Transport: broken}}, heard: &beatInfos{}, requestSlots: make(chan struct{}, 1)}
 	c.post = func(e controller.Event) { t.Errorf("the controller was told %#v", e) }
 	c.heard.Store(&map[string]beatInfo{"b": {beat: 5}})
 	start := &pendingOrder{orderMessage: orderMessage{Transition: 4, Op: resources.Op{Action: resources.ActionStart}}}

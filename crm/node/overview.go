@@ -108,7 +108,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 	// The short timeout lets the status of this node appear even if the DC does not answer.
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	there, err := ask(ctx, o.gateway, func() (api.Status, error) { return out, nil },
+	there, err := askDC(ctx, o.gateway, func() (api.Status, error) { return out, nil },
 		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
 	if err == nil {
 		out.Transition, out.Nodes = there.Transition, there.Nodes
@@ -164,7 +164,7 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 	deadline := time.Now().Add(maxWait)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()
-		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, timeLeft(until)) },
+		settled, err = askDC(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, timeLeft(until)) },
 			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
 				return dc.Settle(ctx, timeLeft(until))
 			})
@@ -236,7 +236,7 @@ func (o *overview) Directors(ctx context.Context) ([]directorstate.Node, error) 
 }
 
 func (o *overview) TransitionGraph(ctx context.Context) ([]byte, error) {
-	return ask(ctx, o.gateway, func() ([]byte, error) {
+	return askDC(ctx, o.gateway, func() ([]byte, error) {
 		g := o.snapshot.Load().Graph
 		if g == nil {
 			return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}

@@ -164,7 +164,7 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 				n := c.holder("r1")
 				n.kernel.timer.Stop() // it serves on
 				n.kill()
-				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heartbeater.misses(n.name) })
+				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heartbeater.isSilent(n.name) })
 				time.Sleep(time.Second)
 				output, err := do(c.dc().Node.backend(), n.name)
 				if err != nil {

@@ -17,9 +17,9 @@ func TestWaitingNodeDoesNotLoseItself(t *testing.T) {
 		a.reaches(pair.Waiting)
 		time.Sleep(5 * time.Second)
 		const stall = 10 * time.Second
-		a.heartbeater.do(func() { a.heartbeater.next.Set(stall) })
+		a.heartbeater.update(func() { a.heartbeater.beatAlarm.Set(stall) })
 		for end := time.Now().Add(2 * stall); time.Now().Before(end); time.Sleep(a.heartbeater.timing.Beat) {
-			a.heartbeater.do(func() {}) // as for a datagram
+			a.heartbeater.update(func() {}) // as for a datagram
 			if r := command.RecordOf(a.CIB(), "a"); !r.Online || !r.History("db").Last().Running() {
 				t.Fatalf("a counts itself as lost, or has forgotten db\n%s", c.dump())
 			}

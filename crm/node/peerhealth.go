@@ -31,7 +31,7 @@ func (h *heartbeater) checkHealth() {
 	peers := h.fabric.Peers()
 	for _, name := range peers {
 		h.health.Observe(name, h.store.Replication(h.dc.Term, name))
-		if h.checker.suspects(name) {
+		if h.checker.requestsFail(name) {
 			h.health.Suspect(name)
 		}
 		if h.health.Due(now, name) {
@@ -55,8 +55,8 @@ func (h *heartbeater) checkHealth() {
 func (h *heartbeater) check(node string) {
 	health := h.health
 	h.workers.Go(func() {
-		a, found := h.checker.check(h.life, node, h.timing.CheckWithin())
-		h.do(func() {
+		a, found := h.checker.check(h.runCtx, node, h.timing.CheckWithin())
+		h.update(func() {
 			if health.Checked(node, found) && a.Idle && health == h.health && h.detector != nil {
 				h.detector.Idle(node, a.Incarnation)
 			}

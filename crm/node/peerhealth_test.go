@@ -129,12 +129,12 @@ func TestCheckOfAnEarlierRelease(t *testing.T) {
 		defer a.Close()
 		defer b.Close()
 		go http.Serve(b.Listener(transport.ProtoRPC), http.NotFoundHandler())
-		c := newChecker(a, 1, nil)
+		c := newTCPChecker(a, 1, nil)
 		for _, defect := range []fabric.Defect{"", fabric.SmallPackets, ""} {
 			net.Impair("b:1", defect)
 			answer, found := c.check(t.Context(), "b", time.Second)
-			if fails := defect != ""; (found != lease.NoTrouble) != fails || c.suspects("b") != fails || answer.Idle {
-				t.Errorf("with the defect %q: found %d, suspected %v, idle %v", defect, found, c.suspects("b"), answer.Idle)
+			if fails := defect != ""; (found != lease.NoTrouble) != fails || c.requestsFail("b") != fails || answer.Idle {
+				t.Errorf("with the defect %q: found %d, suspected %v, idle %v", defect, found, c.requestsFail("b"), answer.Idle)
 			}
 		}
 	})

@@ -66,7 +66,7 @@ func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error
 // current returns the plain forecast and the open problems.
 func (l *problemMonitor) current(ctx context.Context) (forecast.Forecast, []problem.Problem) {
 	l.noteServing(ctx)
-	j := l.findProblems(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0)
+	j := l.findProblems(l.view.local.shownCIB(l.view.gateway.awaitOwnWrites(ctx)), 0)
 	return j.forecast, l.shown(slices.Concat(j.found, l.localProblems(), l.slow(), l.stillOff(ctx)))
 }
 

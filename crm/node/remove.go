@@ -34,7 +34,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		case !h.store.DC().Active || h.store.DC().Apart:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
-			release := h.withhold(name)
+			release := h.withholdLease(name)
 			if command.RecordOf(h.cib(), name).Silent() {
 				return release, nil
 			}

@@ -80,12 +80,12 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 				continue
 			}
 			if err := p.Reply.Err(); err != nil {
-				return reply, failed(err)
+				return reply, asAPIError(err)
 			}
 			reply.Done = append(reply.Done, api.ResourceOnNode{Resource: target, Node: node})
 		}
 	}
-	return reply, failed(refused)
+	return reply, asAPIError(refused)
 }
 
 // recordCleanup writes the one event of a cleanup, also if only a part of it was done or the caller has not waited for its end.

@@ -132,7 +132,7 @@ func (d *departure) RestartBlocker() string {
 // othersStay reports whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.
 func (d *departure) othersStay() bool {
 	for name, h := range d.heard.all() {
-		if name != d.name && (h.restart || command.RecordOf(d.cib(), name).Restarting()) {
+		if name != d.name && (h.asksForRestart || command.RecordOf(d.cib(), name).Restarting()) {
 			return false
 		}
 	}
@@ -146,11 +146,11 @@ func (h *heartbeater) returnRestartGrant(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)
 	defer cancel()
 	h.pairBeats.AwaitFirstHeartbeat(ctx)
-	h.flushGuard(ctx)             // its first renewal is slow, and must not use up the shorter lease
-	h.do(func() { h.nextBeat() }) // shortens the lease, and is not sent
+	h.flushGuard(ctx)                 // its first renewal is slow, and must not use up the shorter lease
+	h.update(func() { h.nextBeat() }) // shortens the lease, and is not sent
 	h.flushGuard(ctx)
-	h.do(func() {
-		h.keepsGrant = false
+	h.update(func() {
+		h.keepsRestartGrant = false
 		h.beat()
 	})
 }

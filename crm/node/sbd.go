@@ -22,5 +22,5 @@ func (n *Node) SBDDisks() (devices []string) {
 func (f *fences) newestBoot(node string) uint64 {
 	recorded := command.RecordOf(f.lastKnown(), node).Incarnation
 	fromHeartbeat, _ := f.proofs.Heard(node)
-	return max(controller.Boot(recorded), controller.Boot(f.lastRun(node)), fromHeartbeat)
+	return max(controller.Boot(recorded), controller.Boot(f.lastIncarnationOfBoot(node)), fromHeartbeat)
 }

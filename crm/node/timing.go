@@ -125,7 +125,7 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", o.heartbeater.bound()), value("give-up of addresses", t.GiveUp),
+			value("stall-bound", t.Stall), value("give-up", o.heartbeater.computeGiveUp()), value("give-up of addresses", t.GiveUp),
 			value("ride-out", m.RideOut),
 		},
 		Measured: []api.TimingValue{

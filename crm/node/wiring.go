@@ -122,7 +122,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		config: config, stopped: map[string]bool{}}
 
 	// The way to other nodes and to the log.
-	checker := newChecker(cfg.Fabric, n.incarnation, func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 })
+	checker := newTCPChecker(cfg.Fabric, n.incarnation, func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 })
 	rpc := caller{&http.Client{Transport: watchedTransport{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
 	n.gateway = &gateway{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib,
 		fabric: cfg.Fabric, rpc: rpc, checker: checker}
@@ -153,13 +153,13 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		voters: voters, vote: n.pairLoop, gateway: n.gateway, exec: n.exec, permit: n.permit, heard: heard,
 		strays: strays, beatNow: beatNow, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
 	deferredEvents := wake.NewQueue[command.Told]()
-	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
+	bound := &giveUpBound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
 		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
 	n.heartbeater = &heartbeater{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, mode: n.mode,
 		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, fabric: cfg.Fabric,
-		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.runsOnlyUnmanaged(n.exec.Active()) },
+		awaitExecutor: n.exec.Loaded, computeGiveUp: bound.giveUp, runsOnlyUnmanaged: func() bool { return unmanaged.runsOnlyUnmanaged(n.exec.Active()) },
 		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
-		post: post, changed: changed.Ring, heard: heard, next: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
+		post: post, cibChanged: changed.Ring, heard: heard, beatAlarm: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,
 		timeout: cfg.Watchdog, allow: cfg.AllowWatchdog, gateway: n.gateway}
 	n.intake = &intake{name: n.name, incarnation: n.incarnation, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
@@ -175,14 +175,14 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, mode: n.mode,
 		proofs: n.pairLoop, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		config: config, heartbeater: n.heartbeater, post: post, alert: n.Notify, recordEvent: history.recordEvent, deferredEvents: deferredEvents}
-	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
+	fences.power = fencing.NewSwitchboard(fences.runAgent, fences.refuteOff)
 	dispatcher := &dispatcher{name: n.name, cib: n.cib,
-		rpc: rpc, heard: heard, config: config, here: n.intake.acceptAll, post: post,
-		sending: make(chan struct{}, maxOrderRequests)}
+		rpc: rpc, heard: heard, config: config, deliverLocally: n.intake.acceptAll, post: post,
+		requestSlots: make(chan struct{}, maxOrderRequests)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
 	n.driver = &driver{timing: n.timing, log: n.log, store: n.store,
-		ctl: controller.New(cfg.Name, n.pairLoop.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, dispatcher: dispatcher,
-		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, survey: n.heartbeater.survey, recordEvent: history.recordEvent, changed: changed.Ring}
+		controller: controller.New(cfg.Name, n.pairLoop.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, dispatcher: dispatcher,
+		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, heartbeatReport: n.heartbeater.heartbeatReport, recordEvent: history.recordEvent, snapshotChanged: changed.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
 	// The API, problems, and changes of membership.
@@ -203,11 +203,11 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		n.alerts.Peers = alertPeers{n.name, n.store.Servers, fences.peers}
 	}
 	joinChecker := &joinChecker{name: n.name, timing: n.timing, store: n.store,
-		fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), blockers: map[string]blocker{}}
+		fabric: cfg.Fabric, peers: fences.peers, checker: newTCPChecker(cfg.Fabric, n.incarnation, nil), blockers: map[string]blocker{}}
 	n.api.overview.joinChecker = joinChecker
 	n.manualStarts = manualStarts{name: n.name, log: n.log, store: n.store, cib: n.cib, record: n.record,
 		gateway: n.gateway, config: config, exec: n.exec, lookup: cfg.Lookup}
 	n.host = &host{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 		witness: cfg.Witness, liveness: n.liveness, gateway: n.gateway, documents: n.api.documents, voters: voters,
-		departure: n.departure, heard: heard, joinChecker: joinChecker, withhold: n.heartbeater.withhold, suspects: func() []string { return n.Controller().Suspects }}
+		departure: n.departure, heard: heard, joinChecker: joinChecker, withholdLease: n.heartbeater.withholdLease, suspects: func() []string { return n.Controller().Suspects }}
 }
