@@ -127,7 +127,7 @@ func (s *Store) AwaitPromiseExpiry(ctx context.Context) bool {
 func (g *gate) injectRPC(ctx context.Context, message any) error {
 	answer := make(chan raft.RPCResponse, 1)
 	select {
-	case g.ch <- raft.RPC{Command: message, RespChan: answer}:
+	case g.toRaft <- raft.RPC{Command: message, RespChan: answer}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-g.done:

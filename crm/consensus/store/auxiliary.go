@@ -69,8 +69,8 @@ func (g *gate) adoptHigherTerm(term uint64) {
 	}
 	notice := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
 	select {
-	case g.ch <- raft.RPC{Command: notice, RespChan: make(chan raft.RPCResponse, 1)}:
-	case <-g.ending:
+	case g.toRaft <- raft.RPC{Command: notice, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-g.storeStopped:
 	}
 }
 

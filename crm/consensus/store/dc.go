@@ -103,7 +103,7 @@ func (s *Store) watchLeadership(ctx context.Context) {
 			s.leadershipChanged(won)
 		case term := <-s.barrierDone:
 			s.barrierPassed(term)
-		case <-s.gate.granted:
+		case <-s.gate.promiseRenewed:
 		case <-observations:
 		case <-timer.C:
 		}

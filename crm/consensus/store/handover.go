@@ -174,7 +174,7 @@ func (s *Store) serveRelease(c net.Conn) {
 	// acknowledgement for them. If they were counted, the leader would wait for ever for this voter to catch up.
 	last := s.raft.LastIndex()
 	answer := []byte{0}
-	if s.gate.release(string(id), binary.BigEndian.Uint64(head[:8])) {
+	if s.gate.releasePromise(string(id), binary.BigEndian.Uint64(head[:8])) {
 		answer[0] = 1
 	}
 	c.Write(binary.BigEndian.AppendUint64(answer, last))

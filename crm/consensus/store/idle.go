@@ -90,7 +90,7 @@ func (g *gate) waitUntilNeeded(q *raft.AppendEntriesRequest) bool {
 	select {
 	case <-rung:
 		return true
-	case <-g.ending:
+	case <-g.storeStopped:
 		return false
 	}
 }
@@ -156,8 +156,8 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 	if string(id) != m.Leader || term != m.Term {
 		return 0
 	}
-	g.renewals++
-	if g.renewals%renewalsPerHeartbeat != 0 {
+	g.renewalsReceived++
+	if g.renewalsReceived%renewalsPerHeartbeat != 0 {
 		return commit
 	}
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, addr)}
@@ -166,7 +166,7 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 		RespChan: make(chan raft.RPCResponse, 1),
 	}
 	select {
-	case g.ch <- heartbeat:
+	case g.toRaft <- heartbeat:
 		return commit
 	default:
 	}
@@ -181,14 +181,14 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 // before that it calls wakeRaft, so that raft sends its next heartbeats at once and they wait here again,
 // instead of waiting for a timer of raft. Such a timer costs an idle daemon more than everything else in a beat.
 func (g *gate) countRenewal() {
-	g.beats++
-	switch g.beats % renewalsPerHeartbeat {
+	g.renewalsSent++
+	switch g.renewalsSent % renewalsPerHeartbeat {
 	case 0:
 		g.heartbeatBell.Ring()
 	case renewalsPerHeartbeat - 1:
 		g.wakeRaft()
 	}
-	if g.beats%renewalsPerAppend == 0 {
+	if g.renewalsSent%renewalsPerAppend == 0 {
 		g.appendBell.Ring()
 	}
 }

@@ -198,7 +198,7 @@ func TestDCIsBoundToItself(t *testing.T) {
 		ask := func() bool {
 			q := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("x/1")}, Term: dc.raft.CurrentTerm() + 1, LeadershipTransfer: true}
 			rpc := &raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)}
-			passed := dc.gate.vote(rpc, q)
+			passed := dc.gate.admitVote(rpc, q)
 			if passed { // raft's part
 				rpc.Respond(&raft.RequestVoteResponse{}, nil)
 				synctest.Wait()
@@ -251,7 +251,7 @@ func TestFormerDC(t *testing.T) {
 			}
 			beat := old.cfg.Timing.Beat
 			old.gate.mu.Lock()
-			since := old.gate.sinceOlder(old.raft.CurrentTerm()+1, old.cfg.Timing.Promise)
+			since := old.gate.sinceOlderLeader(old.raft.CurrentTerm()+1, old.cfg.Timing.Promise)
 			old.gate.mu.Unlock()
 			if since > 2*beat {
 				t.Errorf("a DC tells its successor that its lease was counted from %v ago", since)

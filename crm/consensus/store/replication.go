@@ -100,7 +100,7 @@ func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequ
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	for pause := maxRetryPause; ; pause = min(2*pause, g.timing.Heartbeat) {
 		err := g.appendOnce(id, a, q, r)
-		if err == nil && r.Term > q.Term && g.auxiliary(nodeOf(id)) && g.leadsPeer(id, q.Term) {
+		if err == nil && r.Term > q.Term && g.isAuxiliary(nodeOf(id)) && g.leadsPeer(id, q.Term) {
 			g.adoptHigherTerm(r.Term)
 		}
 		if err == nil || isHeartbeat(q) || errors.Is(err, errNotSending) || !g.leadsPeer(id, q.Term) || !g.sleep(pause) {
@@ -115,7 +115,7 @@ const snapshotLoadTimeout = 2 * time.Minute
 // InstallSnapshot sends a snapshot, unless this node's disk hangs. The peer does not count as stuck while the transfer
 // gets further than before, nor for snapshotLoadTimeout after that.
 func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
-	if g.stalled() {
+	if g.mutedByStall() {
 		return errStalled
 	}
 	if g.withholds(id) {

@@ -22,11 +22,11 @@ func (g *gate) confirmPreVote(candidate raft.ServerID, term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock()
-	hasVotedForItself := term == g.asked && term == reached
-	if hasVotedForItself && now < g.askedAt+yieldSlots*g.timing.Slot {
+	hasVotedForItself := term == g.campaignTerm && term == reached
+	if hasVotedForItself && now < g.campaignedAt+yieldSlots*g.timing.Slot {
 		return false
 	}
-	goesFirst := term > g.asked || candidate < g.self
+	goesFirst := term > g.campaignTerm || candidate < g.self
 	if term > g.voter.Floor() && goesFirst { // Floor is the newest term in which this voter has voted
 		g.yieldUntil = now + yieldSlots*g.timing.Slot
 	}
@@ -40,7 +40,7 @@ func (g *gate) awaitTurn(term uint64) bool {
 		g.mu.Lock()
 		wait, decided := g.yieldUntil-g.clock(), term <= g.voter.Floor()
 		if wait <= 0 && !decided {
-			g.asked, g.askedAt = max(g.asked, term), g.clock()
+			g.campaignTerm, g.campaignedAt = max(g.campaignTerm, term), g.clock()
 		}
 		g.mu.Unlock()
 		if wait <= 0 || decided || !g.sleep(wait) {
