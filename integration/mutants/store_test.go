@@ -6,22 +6,26 @@ import "slices"
 var (
 	// noStartWait lets a restarted voter vote at once.
 	noStartWait = []edit{
-		{"crm/consensus/store/gate.go", "bound := longest()", "bound := time.Duration(0)"},
+		{"crm/consensus/store/gate.go", "boundFor := longestPromise()", "boundFor := time.Duration(0)"},
 	}
 	// fastPath lets heartbeats bypass raft's main loop.
 	fastPath = []edit{
 		{"crm/consensus/store/gate.go", "SetHeartbeatHandler(func(raft.RPC)) {}",
 			"SetHeartbeatHandler(f func(raft.RPC)) { g.NetworkTransport.SetHeartbeatHandler(f) }"},
-		{"crm/consensus/store/gate.go", "!g.broken && g.voter.Heard(g.clock(), m.Leader, m.Term, promise)", "true"},
+		{"crm/consensus/store/gatevoter.go",
+			"!g.storeFailed && g.voter.Heard(g.clock(), request.Leader, request.Term, promise)",
+			"true"},
 	}
 	// countArrival counts the DC lease from the arrival of a voter's answer.
 	countArrival = []edit{
-		{"crm/consensus/store/gate.go", "Granted(string(id), q.Term, sent)", "Granted(string(id), q.Term, g.clock())"},
-		{"crm/consensus/store/gate.go", "g.leader.Granted(m.Voter,", "m.Sent = now\ng.leader.Granted(m.Voter,"},
+		{"crm/consensus/store/gateleader.go", "request.Term, sent)", "request.Term, g.clock())"},
+		{"crm/consensus/store/gateleader.go",
+			"g.leader.Granted(answer.Voter,",
+			"answer.Sent = now\ng.leader.Granted(answer.Voter,"},
 	}
 	// sendAll sends every message of raft on a stream. Otherwise the gate answers the heartbeats itself.
 	sendAll = []edit{
-		{"crm/consensus/store/gate.go", "if isHeartbeat(q) {", "if false {"},
+		{"crm/consensus/store/gateleader.go", "if isHeartbeat(request) {", "if false {"},
 		{"crm/consensus/store/idle.go", "if len(q.Entries) > 0 {", "if true {"},
 	}
 	// noStall lets a leader with a hanging disk keep its lease.
@@ -44,7 +48,7 @@ var (
 // storeMutants remove the rules that the store adds to raft (crm/consensus/store/DESIGN.md).
 var storeMutants = []mutant{
 	{name: "D1 lead without a lease", test: provocation + "all_faults", edits: []edit{
-		{"crm/consensus/store/gate.go", "voters []string) time.Duration {",
+		{"crm/consensus/store/gateleader.go", "voters []string) time.Duration {",
 			"voters []string) time.Duration {\nreturn g.clock() + time.Hour"},
 	}},
 	{name: "act without a barrier", test: provocation + "power_cuts_in_bad_weather",
@@ -59,17 +63,17 @@ var storeMutants = []mutant{
 	{name: "hole 1: a restarted voter votes at once", test: "crm/consensus/store.TestHoleRestartedVoter",
 		edits: noStartWait},
 	{name: "hole 2: TimeoutNow is obeyed", test: "crm/consensus/store.TestHoleTimeoutNow", edits: []edit{
-		{"crm/consensus/store/gate.go", "g.voter.MayTimeoutNow(string(c.ID))",
-			"true || g.voter.MayTimeoutNow(string(c.ID))"},
+		{"crm/consensus/store/gatevoter.go", "released := ",
+			"released := true || "},
 	}},
 	{name: "hole 2: the transfer flag breaks a promise", test: "crm/consensus/store.TestHoleTransferFlag",
 		edits: []edit{
-			{"crm/consensus/store/gate.go", "g.voter.Vote(now, string(c.ID), c.Term)\n",
-				`g.voter.Vote(now, string(c.ID), c.Term)
-			if !ok && c.LeadershipTransfer {
+			{"crm/consensus/store/gatevoter.go", "g.voter.Vote(now, string(candidate), request.Term)\n",
+				`g.voter.Vote(now, string(candidate), request.Term)
+			if !mayVote && request.LeadershipTransfer {
 				leader, term, _ := g.voter.Bound()
 				g.voter.Release(leader, term)
-				ok = g.voter.Vote(now, string(c.ID), c.Term)
+				mayVote = g.voter.Vote(now, string(candidate), request.Term)
 			}
 		`},
 		}},
@@ -95,11 +99,11 @@ var storeMutants = []mutant{
 		}},
 
 	{name: "D1 a DC votes for others", test: "crm/consensus/store.TestDCIsBoundToItself",
-		edits: []edit{{"crm/consensus/store/gate.go", "candidate == g.self ||", "true ||"}}},
+		edits: []edit{{"crm/consensus/store/gatevoter.go", "candidate == g.self ||", "true ||"}}},
 	{name: "D3 a DC that hands over leaves its mark", test: "crm/consensus/store.TestHandOverTakesTheMarkBack",
 		edits: []edit{{"crm/consensus/store/handover.go", "s.mark(ctx, \"\")", "error(nil)"}}},
 	{name: "no candidate lets another go first", test: "crm/consensus/store.TestSlowCandidates", tries: 50,
-		edits: []edit{{"crm/consensus/store/gate.go", "ok && v.Granted {", "false && ok {"}}},
+		edits: []edit{{"crm/consensus/store/gatevoter.go", "ok && preVote.Granted {", "false && ok {"}}},
 	{name: "a vote is asked for only once", test: "crm/consensus/store.TestFailover", tries: 300,
-		edits: []edit{{"crm/consensus/store/gate.go", "err = do(); err == nil ||", "err = do(); true ||"}}},
+		edits: []edit{{"crm/consensus/store/gatecandidate.go", "failedAtOnce := ", "failedAtOnce := false && "}}},
 }

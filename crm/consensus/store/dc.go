@@ -9,7 +9,8 @@ import (
 )
 
 // This file decides whether this node is the DC, the node that may give orders. Being raft's leader is not enough: the node also
-// needs the DC lease, which lasts while a majority of the voters have promised not to elect another leader (gate.go).
+// needs the DC lease, which lasts while a majority of the voters have promised not to elect another leader
+// (gateleader.go).
 
 // DC is this node's part in the cluster's leadership.
 type DC struct {

@@ -1,0 +1,96 @@
+package store
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file is the candidate's side of the gate, which stands between raft and the network. A voter that has answered a
+// leader has promised to help no other candidate for some time, and that includes itself (rule V2 in
+// crm/consensus/lease/DESIGN.md). So the gate holds raft's requests for pre-votes back until the promises have expired,
+// and no longer: each failed election costs a whole election timeout.
+
+var errPromised = errors.New(
+	"this voter cannot vote yet, because the lease that it granted to another leader has not expired")
+
+// These pauses separate the pre-vote requests to a voter that is still bound. The first is short, because most
+// promises end together, and doubles up to maxRetryPause.
+const minRetryPause, maxRetryPause = time.Millisecond, 5 * time.Millisecond
+
+// RequestPreVote waits for this node's turn among the candidates. Then it repeats the request until the voter's promise
+// to the old leader has expired.
+func (g *gate) RequestPreVote(
+	id raft.ServerID, addr raft.ServerAddress,
+	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse,
+) error {
+	if !g.sleep(g.campaignDelay()) {
+		return ErrClosed
+	}
+	if g.defersCandidacy(request.Term) || !g.awaitTurn(request.Term) {
+		*response = raft.RequestPreVoteResponse{Granted: false}
+		return nil
+	}
+	ask := func() error { return g.NetworkTransport.RequestPreVote(id, target(id, addr), request, response) }
+	promisesEnd := g.clock() + g.timing.Promise
+	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
+		*response = raft.RequestPreVoteResponse{Granted: false}
+		if g.mayCampaign() { // this node may still be bound by its own promise
+			if err := g.retryVoteRequest(ask); err != nil {
+				return err
+			}
+		}
+		if response.Granted {
+			response.Granted = g.awaitTurn(request.Term) // another candidate may have come first meanwhile
+			return nil
+		}
+		refusalIsFinal := response.Term > request.Term || g.clock() > promisesEnd
+		if refusalIsFinal || !g.sleep(pause) {
+			return nil
+		}
+	}
+}
+
+// mayCampaign reports whether this node may ask for pre-votes now. With a hanging disk it could not lead.
+func (g *gate) mayCampaign() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.sendingBlocked() && !g.ridesOutStall() && g.voter.MayCampaign(g.clock(), string(g.self))
+}
+
+// RequestVote asks for a vote, unless a promise forbids this node to vote for itself (rule V2).
+func (g *gate) RequestVote(
+	id raft.ServerID, addr raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse,
+) error {
+	g.mu.Lock()
+	votedForItself := !g.sendingBlocked() && g.voter.Vote(g.clock(), string(g.self), request.Term)
+	if votedForItself {
+		const reachedTerm = true // raft enters a term before it asks for votes in it
+		g.voter.Settle(request.Term, reachedTerm)
+		g.leader.Seen(request.Term)
+	}
+	g.mu.Unlock()
+	if !votedForItself {
+		return errPromised
+	}
+	ask := func() error { return g.NetworkTransport.RequestVote(id, target(id, addr), request, response) }
+	return g.retryVoteRequest(ask)
+}
+
+// maxPool is how many idle connections to a peer the transport keeps.
+const maxPool = 3
+
+// retryVoteRequest repeats a request for a vote if it fails at once. After the peer's daemon was restarted, each old
+// connection to it fails once. Raft would take that for a refusal, and wait for a whole election timeout.
+func (g *gate) retryVoteRequest(ask func() error) (err error) {
+	for range maxPool + 1 {
+		began := g.clock()
+		err = ask()
+		failedAtOnce := err != nil && g.clock()-began <= g.timing.Slot
+		if !failedAtOnce {
+			break
+		}
+	}
+	return err
+}
