@@ -102,7 +102,7 @@ func (m *member) locked(do func()) {
 }
 
 func (m *member) known() *loopState {
-	k := &loopState{facts: lockspace.Facts{Name: string(rune('a' + m.id - 1)), Self: m.id}, record: lockspace.Record{
+	k := &loopState{facts: lockspace.Facts{Name: string(rune('a' + m.id - 1)), KernelID: m.id}, record: lockspace.Record{
 		Nodes: []lockspace.Node{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}}, Spaces: []lockspace.Space{{Name: "web"}}}}
 	m.locked(func() {
 		for _, id := range m.nodes {

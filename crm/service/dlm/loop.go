@@ -83,7 +83,7 @@ func (l *loop) step(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	l.publish()
 	step := lockspace.Next(l.now.record, l.now.facts)
 	switch step.Verb {
-	case lockspace.Rest:
+	case lockspace.None:
 		return l.pollInterval(), nil
 	case lockspace.Write, lockspace.Fence:
 		l.propose(ctx, c, step)
@@ -115,7 +115,7 @@ func (l *loop) publish() { l.published.Store(new(l.now)) }
 // pollInterval returns how soon the kernel must be read again, or 0 if it has no lockspaces.
 func (l *loop) pollInterval() (pause time.Duration) {
 	for _, local := range l.now.facts.Local {
-		if l.now.record.Space(local.Name).Stage(l.now.facts.Self) == lockspace.Stopped && !local.Halted {
+		if l.now.record.Space(local.Name).Stage(l.now.facts.KernelID) == lockspace.Stopped && !local.IsStopped {
 			return roundPollInterval
 		}
 		pause = idlePollInterval
@@ -159,7 +159,7 @@ func (l *loop) readLog(c *cib.CIB) error {
 	f := &l.now.facts
 	f.Name, f.Addr = l.cfg.Name, l.cfg.Addr
 	f.Machines = l.fencing.machines(c)
-	f.Starting = l.starting.Load() > 0
+	f.ControldStarting = l.starting.Load() > 0
 	f.MountBlocker = ""
 	if err := l.fencing.blocker(); err != nil {
 		f.MountBlocker = err.Error()
@@ -184,8 +184,8 @@ func (l *loop) readKernel() (err error) {
 			return err
 		}
 	}
-	f.Self, f.Comms, f.Local = 0, nil, nil
-	inUse := f.Starting || l.now.record.NodeOf(f.Name, f.Boot).ID != 0
+	f.KernelID, f.Comms, f.Local = 0, nil, nil
+	inUse := f.ControldStarting || l.now.record.NodeOf(f.Name, f.Boot).ID != 0
 	if !inUse {
 		self, err := controld.Running()
 		if err != nil {
@@ -194,7 +194,7 @@ func (l *loop) readKernel() (err error) {
 		inUse = self != 0
 	}
 	if inUse {
-		if f.Self, f.Comms, err = kernel.Comms(); err == nil {
+		if f.KernelID, f.Comms, err = kernel.Comms(); err == nil {
 			f.Local, err = l.readSpaces()
 		}
 	}
@@ -226,12 +226,12 @@ func (l *loop) readSpaces() (all []lockspace.Local, err error) {
 			return nil, err
 		}
 		name := string(s)
-		local := lockspace.Local{Name: name, Prepared: state.ID != 0, Listed: len(state.Members) > 0, Recovered: state.Recovered, Withdrawn: state.Withdrawn,
+		local := lockspace.Local{Name: name, HasID: state.ID != 0, HasMembers: len(state.Members) > 0, Recovered: state.Recovered, Withdrawn: state.Withdrawn,
 			Mounting: waits[s] == kernel.Mount, Unmounting: waits[s] == kernel.Unmount, Memory: l.memory[name]}
 		memory[name] = local.Memory
 		if local.Mounting {
 			mounting[name] = cmp.Or(l.mounting[name], time.Now())
-			local.Overdue = min(time.Since(mounting[name]), time.Since(l.now.changed)) > mountTimeout
+			local.MountOverdue = min(time.Since(mounting[name]), time.Since(l.now.changed)) > mountTimeout
 		}
 		all = append(all, local)
 	}

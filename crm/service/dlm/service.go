@@ -70,7 +70,7 @@ type loopState struct {
 // me returns this node's entry in the record, or the zero value if the kernel is not configured with that entry's ID.
 func (k *loopState) me() lockspace.Node {
 	if k != nil {
-		if n := k.record.NodeOf(k.facts.Name, k.facts.Boot); n.ID == k.facts.Self {
+		if n := k.record.NodeOf(k.facts.Name, k.facts.Boot); n.ID == k.facts.KernelID {
 			return n
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // mounted has a and b in the lockspace web, and c with controld.
 func mounted() (Record, Facts) {
 	var r Record
-	f := Facts{Name: "c", Boot: "1", Addr: netip.MustParseAddr("10.0.0.1"), Machines: map[string]Machine{}, Self: 3, Comms: []int{1, 2, 3}}
+	f := Facts{Name: "c", Boot: "1", Addr: netip.MustParseAddr("10.0.0.1"), Machines: map[string]Machine{}, KernelID: 3, Comms: []int{1, 2, 3}}
 	for _, name := range []string{"a", "b", "c"} {
 		r = r.withNode(Node{Name: name, Boot: "1", Addr: f.Addr})
 		f.Machines[name] = Machine{Online: true}
@@ -21,7 +21,7 @@ func mounted() (Record, Facts) {
 
 func TestNext(t *testing.T) {
 	mount := func(f *Facts, name string) *Local {
-		f.Local = []Local{{Name: name, Prepared: true, Mounting: true}}
+		f.Local = []Local{{Name: name, HasID: true, Mounting: true}}
 		return &f.Local[0]
 	}
 	for _, tt := range []struct {
@@ -33,17 +33,17 @@ func TestNext(t *testing.T) {
 	}{
 		{"a mount joins", func(_ *Record, f *Facts) { mount(f, "web") }, Write, "", ""},
 		{"the first one asks the other kernels", func(_ *Record, f *Facts) { mount(f, "mail") }, Write, "mail", ""},
-		{"none while a member is lost", func(_ *Record, f *Facts) { mount(f, "web"); f.Machines["a"] = Machine{} }, Rest, "", ""},
+		{"none while a member is lost", func(_ *Record, f *Facts) { mount(f, "web"); f.Machines["a"] = Machine{} }, None, "", ""},
 		{"none without fencing", func(_ *Record, f *Facts) { mount(f, "web"); f.MountBlocker = "no fencing" }, Refuse, "web", "no fencing"},
-		{"none without controld", func(_ *Record, f *Facts) { mount(f, "web"); f.Self = 0 }, Refuse, "web", "controld is not running"},
-		{"none for ever", func(_ *Record, f *Facts) { mount(f, "web").Overdue = true }, Refuse, "web", "timed out waiting"},
+		{"none without controld", func(_ *Record, f *Facts) { mount(f, "web"); f.KernelID = 0 }, Refuse, "web", "controld is not running"},
+		{"none for ever", func(_ *Record, f *Facts) { mount(f, "web").MountOverdue = true }, Refuse, "web", "timed out waiting"},
 		{"none with another's id", func(r *Record, f *Facts) { *r = r.withRound("plumless", []int{1}); mount(f, "buckeroo") }, Refuse, "buckeroo", "plumless"},
-		{"a mount from before", func(_ *Record, f *Facts) { f.Local = []Local{{Name: "web", Prepared: true, Listed: true}} }, Fence, "", "does not list that node"},
+		{"a mount from before", func(_ *Record, f *Facts) { f.Local = []Local{{Name: "web", HasID: true, HasMembers: true}} }, Fence, "", "does not list that node"},
 		{"the last member unmounts without a majority", func(r *Record, f *Facts) {
 			*r, f.ProposeFailed = r.withRound("web", []int{3}), true
-			f.Local = []Local{{Name: "web", Prepared: true, Listed: true, Unmounting: true, Memory: Memory{Halted: true}}}
+			f.Local = []Local{{Name: "web", HasID: true, HasMembers: true, Unmounting: true, Memory: Memory{IsStopped: true}}}
 		}, Release, "web", ""},
-		{"an orderly leave is no proof", func(_ *Record, f *Facts) { f.Machines["a"] = Machine{Off: true} }, Rest, "", ""},
+		{"an orderly leave is no proof", func(_ *Record, f *Facts) { f.Machines["a"] = Machine{Off: true} }, None, "", ""},
 		{"a fencing is", func(_ *Record, f *Facts) { f.Machines["a"] = Machine{Off: true, Fenced: 7} }, Write, "", "node a was fenced, so its locks in web"},
 		{"and a removal", func(_ *Record, f *Facts) { delete(f.Machines, "b") }, Write, "", "node b was removed"},
 		{"a new address gets a new number", func(_ *Record, f *Facts) { f.Addr = f.Addr.Next() }, Write, "", ""},
@@ -65,7 +65,7 @@ func TestWaits(t *testing.T) {
 		}
 	}
 	want(true, "")
-	r = r.withStage("web", 2, Asked)
+	r = r.withStage("web", 2, StopRequested)
 	want(false, "")
 	want(true, "the daemon on b")
 	r = r.withStage("web", 2, Stopped)

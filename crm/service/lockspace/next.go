@@ -17,15 +17,15 @@ type Facts struct {
 	Name, Boot string // this machine's node name and boot ID
 	Addr       netip.Addr
 	// Machines has the nodes of the cluster, from the same CIB as the record.
-	Machines      map[string]Machine
-	Starting      bool   // controld, the resource agent that enables the DLM, is being started
-	ProposeFailed bool   // the last write to the replicated log has failed
-	MountBlocker  string // why nothing may be mounted; "" if mounts are allowed
+	Machines         map[string]Machine
+	ControldStarting bool   // controld, the resource agent that enables the DLM, is being started
+	ProposeFailed    bool   // the last write to the replicated log has failed
+	MountBlocker     string // why nothing may be mounted; "" if mounts are allowed
 
-	// Self is this machine's node ID in the kernel, or 0 while controld is stopped.
-	Self  int
-	Comms []int   // the node IDs for which the kernel has an address (a "comm")
-	Local []Local // the lockspaces in the kernel
+	// KernelID is this machine's node ID in the kernel, or 0 while controld is stopped.
+	KernelID int
+	Comms    []int   // the node IDs for which the kernel has an address (a "comm")
+	Local    []Local // the lockspaces in the kernel
 }
 
 // Machine is what the cluster has recorded about one of its nodes.
@@ -50,18 +50,18 @@ func CheckFencing(fencing bool, storage string) error {
 // Local is a lockspace in this machine's kernel.
 type Local struct {
 	Name string
-	// Prepared is true once the lockspace has its ID, and Listed once it has a list of members.
-	Prepared, Listed bool
-	// Mounting and Unmounting are true while that operation waits for the daemon, and Overdue if a mount has waited too long.
-	Mounting, Unmounting, Overdue bool
-	Recovered, Withdrawn          bool // the kernel has finished its recovery; GFS2 has withdrawn after an error
+	// HasID is true once the lockspace has its ID, and HasMembers once it has a list of members.
+	HasID, HasMembers bool
+	// Mounting and Unmounting are true while that operation waits for the daemon, and MountOverdue if a mount has waited too long.
+	Mounting, Unmounting, MountOverdue bool
+	Recovered, Withdrawn               bool // the kernel has finished its recovery; GFS2 has withdrawn after an error
 	Memory
 }
 
 // Memory is what this run of the daemon has done to a lockspace.
 type Memory struct {
-	Halted bool // it was stopped, and has not been started since
-	Round  int  // the round for which it was last stopped
+	IsStopped bool // it was stopped, and has not been started since
+	Round     int  // the round for which it was last stopped
 }
 
 // Verb is the kind of a step.
@@ -69,7 +69,7 @@ type Verb string
 
 // The verbs. All but the first three act on the kernel.
 const (
-	Rest       Verb = ""            // nothing is to be done
+	None       Verb = ""            // nothing is to be done
 	Write      Verb = "write"       // propose Record; if Space is set, first check that no other node has it (L5)
 	Fence      Verb = "fence"       // ask for the fencing of this machine
 	Configure  Verb = "configure"   // remove all node addresses from the kernel, and give it Node's ID
@@ -98,7 +98,7 @@ type Step struct {
 func (s Step) After(m Memory) Memory {
 	switch s.Verb {
 	case Stop:
-		return Memory{Halted: true, Round: s.Round}
+		return Memory{IsStopped: true, Round: s.Round}
 	case Start:
 		return Memory{Round: m.Round}
 	case Prepare:
@@ -107,11 +107,11 @@ func (s Step) After(m Memory) Memory {
 	return m
 }
 
-// Next returns this node's next step, whose Verb is Rest if there is nothing to do. Steps that other nodes wait for come first.
+// Next returns this node's next step, whose Verb is None if there is nothing to do. Steps that other nodes wait for come first.
 func Next(r Record, f Facts) Step {
 	v := view{r, f, r.NodeOf(f.Name, f.Boot)}
 	for _, next := range []func() Step{v.removeDeadNode, v.requestOwnFencing, v.syncComms, v.advanceRounds, v.answerKernel, v.register, v.join} {
-		if s := next(); s.Verb != Rest {
+		if s := next(); s.Verb != None {
 			return s
 		}
 	}
@@ -126,13 +126,13 @@ type view struct {
 }
 
 // running reports whether the kernel is configured with the ID that the record has for this boot.
-func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
+func (v view) running() bool { return v.me.ID != 0 && v.KernelID == v.me.ID }
 
 func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
 
 // journalsLost reports whether this node's kernel would skip the journal of a dead member (L9).
 func (v view) journalsLost(space string) bool {
-	return v.member(space) && v.Space(space).Journals == Lost
+	return v.member(space) && v.Space(space).Journals == JournalsLost
 }
 
 // removeDeadNode deletes a node from the record once there is proof that its boot has ended (L2).
@@ -181,7 +181,7 @@ func (v view) fault() string {
 		switch {
 		case l.Withdrawn:
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
-		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
+		case l.HasMembers && l.HasID && !l.Unmounting && !v.member(l.Name):
 			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not list that node as a member of the lockspace", v.Name, l.Name)
 		case v.journalsLost(l.Name) && !l.Unmounting:
 			return fmt.Sprintf("a node failed while the members of %s were changing, and the failed node's journal can no longer be replayed on %s", l.Name, v.Name)
@@ -207,7 +207,7 @@ func (v view) syncComms() Step {
 			continue // the node is still in the record
 		}
 		for _, l := range v.Local {
-			if !l.Halted {
+			if !l.IsStopped {
 				return Step{Verb: Stop, Space: l.Name, Round: v.Space(l.Name).Round}
 			}
 		}
@@ -225,7 +225,7 @@ func (v view) syncComms() Step {
 func (v view) advanceRounds() Step {
 	for _, s := range v.Spaces {
 		if v.member(s.Name) {
-			if step := v.advanceRound(s, find(v.Local, func(l Local) bool { return l.Name == s.Name })); step.Verb != Rest {
+			if step := v.advanceRound(s, find(v.Local, func(l Local) bool { return l.Name == s.Name })); step.Verb != None {
 				return step
 			}
 		}
@@ -241,24 +241,24 @@ func (v view) advanceRound(s Space, l Local) Step {
 	stop := Step{Verb: Stop, Space: s.Name, Round: s.Round}
 	leaving := l.Unmounting && !l.Withdrawn // a withdrawn node may have a dirty journal, so it must be fenced
 	switch {
-	case leaving && !l.Halted:
+	case leaving && !l.IsStopped:
 		return stop
 	case leaving && len(s.Members) == 1 && v.ProposeFailed: // the last member need not wait for the log
 		return Step{Verb: Release, Space: s.Name}
-	case leaving, !l.Prepared: // !Prepared: the lockspace was already unmounted, and another mount may have begun
+	case leaving, !l.HasID: // !HasID: the lockspace was already unmounted, and another mount may have begun
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
-	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}): // not stopped for this round yet
+	case stage == StopRequested && l.Memory != (Memory{IsStopped: true, Round: s.Round}): // not stopped for this round yet
 		return stop
-	case stage == Asked:
+	case stage == StopRequested:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
 	case stage == Recovered, v.journalsLost(s.Name): // the round is over for this node, or the node is waiting to be fenced
 		return Step{}
 	case l.Round != s.Round:
 		// The daemon has restarted. The previous one may have started the lockspace already, so begin a new round.
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
-	case len(s.Nodes(Asked)) > 0: // wait until all members have stopped
+	case len(s.Nodes(StopRequested)) > 0: // wait until all members have stopped
 		return Step{}
-	case l.Halted:
+	case l.IsStopped:
 		return Step{Verb: Start, Space: s.Name, Members: s.Nodes()}
 	case l.Mounting:
 		return Step{Verb: Admit, Space: s.Name}
@@ -274,7 +274,7 @@ func (v view) answerKernel() Step {
 		s := v.Space(l.Name)
 		switch {
 		case v.member(l.Name):
-		case l.Unmounting && len(s.Nodes(Asked)) == 0:
+		case l.Unmounting && len(s.Nodes(StopRequested)) == 0:
 			return Step{Verb: Release, Space: l.Name}
 		case l.Mounting && v.refusalReason(l) != "":
 			return Step{Verb: Refuse, Space: l.Name, Why: fmt.Sprintf("%s cannot be mounted on %s: %s", l.Name, v.Name, v.refusalReason(l))}
@@ -293,9 +293,9 @@ func (v view) refusalReason(l Local) string {
 		return v.MountBlocker
 	case sameID.Name != "":
 		return "the file system's name has the same checksum as the name of another file system, " + sameID.Name + "; rename one of the two with tunegfs2"
-	case v.Space(l.Name).Journals == Lost: // do not let the mount wait, because the fencing waits for the mount to end
+	case v.Space(l.Name).Journals == JournalsLost: // do not let the mount wait, because the fencing waits for the mount to end
 		return "the nodes that have it mounted must be fenced first"
-	case l.Overdue:
+	case l.MountOverdue:
 		return "the mount timed out waiting for the other nodes"
 	}
 	return ""
@@ -304,11 +304,11 @@ func (v view) refusalReason(l Local) string {
 // register adds this boot to the record, which gives it a node ID (L4), and then configures the kernel with that ID.
 func (v view) register() Step {
 	switch {
-	case v.running(), !v.Starting && v.Self == 0, len(v.Local) > 0:
+	case v.running(), !v.ControldStarting && v.KernelID == 0, len(v.Local) > 0:
 		return Step{} // already configured, or controld is not in use, or lockspaces still use the old ID
 	case v.me.ID != 0:
 		return Step{Verb: Configure, Node: v.me}
-	case slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
+	case slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(StopRequested)) > 0 }):
 		return Step{} // wait until all members have removed this machine's old ID, which has the same address
 	}
 	return Step{Verb: Write, Record: v.withNode(Node{Name: v.Name, Boot: v.Boot, Addr: v.Addr, Fenced: v.Machines[v.Name].Fenced})}
@@ -320,7 +320,7 @@ func (v view) join() Step {
 		s := v.Space(l.Name)
 		switch {
 		case !l.Mounting || v.member(l.Name):
-		case !l.Prepared:
+		case !l.HasID:
 			return Step{Verb: Prepare, Space: l.Name}
 		case len(s.Members) == 0: // the first member creates the lockspace
 			return Step{Verb: Write, Record: v.withRound(l.Name, []int{v.me.ID}), Space: l.Name}
@@ -350,8 +350,8 @@ func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	switch {
 	case !slow || s.Settled():
 		return ""
-	case len(s.Nodes(Asked)) > 0:
-		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see that daemon's log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
+	case len(s.Nodes(StopRequested)) > 0:
+		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see that daemon's log.", s.Name, strings.Join(names(s.Nodes(StopRequested)), ", "))
 	}
 	return fmt.Sprintf("The GFS2 file system %s is waiting for the kernel lock managers on %s; check that these nodes can reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
 }

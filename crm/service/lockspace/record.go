@@ -49,9 +49,9 @@ type Journals string
 
 // The values of Journals. A kernel forgets who uses which journal during a recovery, until the recovery has reached all members.
 const (
-	Known  Journals = ""
-	Unsure Journals = "unsure" // a recovery may be in progress
-	Lost   Journals = "lost"   // a member has died during a recovery, so the others would not replay its journal
+	JournalsKnown  Journals = ""
+	JournalsUnsure Journals = "unsure" // a recovery may be in progress
+	JournalsLost   Journals = "lost"   // a member has died during a recovery, so the others would not replay its journal
 )
 
 // Member is a node in a lockspace.
@@ -65,9 +65,9 @@ type Stage string
 
 // The stages, in their order.
 const (
-	Asked     Stage = "asked"     // the round has begun, and the member has yet to stop the lockspace
-	Stopped   Stage = "stopped"   // it has stopped the lockspace
-	Recovered Stage = "recovered" // it has restarted the lockspace, and its kernel has recovered
+	StopRequested Stage = "asked"     // the round has begun, and the member has yet to stop the lockspace
+	Stopped       Stage = "stopped"   // it has stopped the lockspace
+	Recovered     Stage = "recovered" // it has restarted the lockspace, and its kernel has recovered
 )
 
 // Parse reads what [Record.String] wrote; "" is the empty record. It refuses unknown fields and values, which a later release
@@ -80,10 +80,10 @@ func Parse(text string) (r Record, _ error) {
 	in.DisallowUnknownFields()
 	err := in.Decode(&r)
 	isInvalid := func(m Member) bool {
-		return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{Asked, Stopped, Recovered}, m.Stage)
+		return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{StopRequested, Stopped, Recovered}, m.Stage)
 	}
 	for _, s := range r.Spaces {
-		if !slices.Contains([]Journals{Known, Unsure, Lost}, s.Journals) || slices.ContainsFunc(s.Members, isInvalid) {
+		if !slices.Contains([]Journals{JournalsKnown, JournalsUnsure, JournalsLost}, s.Journals) || slices.ContainsFunc(s.Members, isInvalid) {
 			err = errors.New("lockspace " + s.Name + " has an unknown member or state")
 		}
 	}
@@ -132,7 +132,7 @@ func (s Space) Nodes(stages ...Stage) (ids []int) {
 }
 
 // Settled reports whether the round is over.
-func (s Space) Settled() bool { return len(s.Nodes(Asked, Stopped)) == 0 }
+func (s Space) Settled() bool { return len(s.Nodes(StopRequested, Stopped)) == 0 }
 
 // next returns a copy with the next version, which the caller may change.
 func (r Record) next() Record {
@@ -156,8 +156,8 @@ func (r Record) withoutNode(id int) Record {
 	next := r.next()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool { return n.ID == id })
 	for _, s := range r.Spaces {
-		if s.Journals == Unsure && s.Stage(id) != "" && id != s.Joiner { // a joiner is exempt, because it cannot have written yet
-			s.Journals = Lost
+		if s.Journals == JournalsUnsure && s.Stage(id) != "" && id != s.Joiner { // a joiner is exempt, because it cannot have written yet
+			s.Journals = JournalsLost
 		}
 		next.begin(s, except(s.Nodes(), id))
 	}
@@ -170,7 +170,7 @@ func (r Record) withRound(name string, members []int) Record {
 	return r
 }
 
-// begin replaces a lockspace by a new round in which all members are Asked. Without members, it deletes the lockspace.
+// begin replaces a lockspace by a new round in which all members are StopRequested. Without members, it deletes the lockspace.
 func (r *Record) begin(was Space, members []int) {
 	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == was.Name })
 	s := Space{Name: was.Name, Round: r.Version, Journals: was.Journals}
@@ -178,7 +178,7 @@ func (r *Record) begin(was Space, members []int) {
 		if was.Stage(id) == "" {
 			s.Joiner = id
 		}
-		s.Members = append(s.Members, Member{id, Asked})
+		s.Members = append(s.Members, Member{id, StopRequested})
 	}
 	if len(members) > 0 {
 		r.Spaces = append(r.Spaces, s)
@@ -193,9 +193,9 @@ func (r Record) withStage(name string, node int, stage Stage) Record {
 	s.Members[slices.Index(s.Nodes(), node)].Stage = stage
 	switch {
 	case stage == Recovered: // no kernel finishes its recovery before the recovery has reached all members
-		s.Journals = Known
-	case s.Journals == Known && len(s.Nodes(Asked)) == 0: // all members have stopped, so any of them may now begin the recovery
-		s.Journals = Unsure
+		s.Journals = JournalsKnown
+	case s.Journals == JournalsKnown && len(s.Nodes(StopRequested)) == 0: // all members have stopped, so any of them may now begin the recovery
+		s.Journals = JournalsUnsure
 	}
 	return r
 }

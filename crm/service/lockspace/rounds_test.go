@@ -76,7 +76,7 @@ type space struct {
 	usable  bool        // a recovery has reached all members since the mount; before that it cannot write
 }
 
-func (s *space) writes() bool { return s.Listed && !s.Mounting && !s.Unmounting || s.Withdrawn }
+func (s *space) writes() bool { return s.HasMembers && !s.Mounting && !s.Unmounting || s.Withdrawn }
 
 // play has faults happen, then repairs everything, and wants all file systems mounted everywhere.
 func play(seed uint64) *world {
@@ -201,7 +201,7 @@ func (w *world) fault(h *host) {
 		w.repair(h)
 	case s == nil:
 	case kind == "overdue":
-		s.Overdue = true
+		s.MountOverdue = true
 	case kind == "unmount" && s.writes():
 		s.Unmounting = true
 	case kind == "withdraw" && s.writes():
@@ -259,7 +259,7 @@ func (w *world) recover(h *host, s *space) {
 
 func (w *world) step(h *host) {
 	e := w.log[h.applied]
-	f := Facts{Name: h.name, Boot: fmt.Sprint(h.boot), Addr: h.addr, Machines: e.machines, Starting: h.starting, Self: h.self,
+	f := Facts{Name: h.name, Boot: fmt.Sprint(h.boot), Addr: h.addr, Machines: e.machines, ControldStarting: h.starting, KernelID: h.self,
 		Comms: slices.Sorted(maps.Keys(h.comms)), ProposeFailed: w.IntN(2) == 0}
 	for _, name := range spaceNames {
 		if s := h.spaces[name]; s != nil {
@@ -268,7 +268,7 @@ func (w *world) step(h *host) {
 	}
 	step := Next(e.Record, f)
 	s := h.spaces[step.Space]
-	if step.Verb != Rest {
+	if step.Verb != None {
 		w.story = append(w.story, h.name+" "+string(step.Verb)+" "+step.Space)
 	}
 	switch step.Verb {
@@ -289,13 +289,13 @@ func (w *world) step(h *host) {
 		}
 		delete(h.comms, step.Node.ID)
 	case Prepare:
-		s.Prepared, s.Listed = true, false
+		s.HasID, s.HasMembers = true, false
 	case Stop:
 		s.round, s.Recovered = 0, false
 	case Start:
 		w.start(h, s, e.Space(s.Name).Round, step.Members)
 	case Admit:
-		w.check(!s.Listed, "%s mounts %s without members", h.name, s.Name)
+		w.check(!s.HasMembers, "%s mounts %s without members", h.name, s.Name)
 		s.Mounting = false
 	case Refuse, Release:
 		w.check(step.Verb == Refuse && !s.Mounting || step.Verb == Release && !s.Unmounting, "%s answers what does not wait", h.name)
@@ -308,7 +308,7 @@ func (w *world) step(h *host) {
 
 func (w *world) start(h *host, s *space, round int, members []int) {
 	w.check(s.round != 0, "%s starts %s twice", h.name, s.Name)
-	s.round, s.Listed, s.given = round, true, map[int]int{}
+	s.round, s.HasMembers, s.given = round, true, map[int]int{}
 	for _, id := range members {
 		s.given[id] = 0
 		w.check(!h.comms[id].IsValid(), "%s has no address of %d", h.name, id)
@@ -321,7 +321,7 @@ func (w *world) start(h *host, s *space, round int, members []int) {
 		listed := slices.Contains(members, o.self)
 		w.check(!listed && other.writes() && !other.Withdrawn, "%s starts %s without %s, which lives", h.name, s.Name, o.name)
 		w.check(other.round != 0 && other.round != round, "%s starts %s while %s still runs another round", h.name, s.Name, o.name)
-		if listed && other.Prepared {
+		if listed && other.HasID {
 			s.given[o.self] = other.mount
 		}
 	}
