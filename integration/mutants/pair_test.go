@@ -60,7 +60,9 @@ var pairMutants = []mutant{
 		{"crm/control/pair/race.go", "Neighbour == Answered && o.Survey.PeerAddressesVacant", "Neighbour == Answered"},
 	}},
 	{name: "a tie-breaker is a sign of death", test: whoFirst, edits: []edit{
-		{"crm/control/pair/race.go", "TieBreaker == Answered && o.Survey.PeerAddressesVacant", "TieBreaker == Answered"},
+		{"crm/control/pair/race.go",
+			"TieBreaker == Answered && o.Survey.PeerAddressesVacant",
+			"TieBreaker == Answered"},
 	}},
 	{name: "a primary weighs nothing", test: "crm/control/pair.TestWeight",
 		edits: []edit{{"crm/control/pair/race.go", "s.Promoted++", ""}}},
@@ -78,7 +80,9 @@ var pairMutants = []mutant{
 	{name: "there is no truce", test: whoFirst,
 		edits: []edit{{"crm/control/pair/race.go", "case !may, !r.holdOff.over():", "case !may:"}}},
 	{name: "there are no turns", test: hanging,
-		edits: []edit{{"crm/control/pair/turns.go", "if o.GoesFirst {\n\t\t\tbegins = 0", "if true {\n\t\t\tbegins = 0"}}},
+		edits: []edit{
+			{"crm/control/pair/turns.go", "if o.GoesFirst {\n\t\t\tbegins = 0", "if true {\n\t\t\tbegins = 0"},
+		}},
 	{name: "an attempt begins late in its turn", test: begins,
 		edits: []edit{{"crm/control/pair/race.go", "t.mayBegin(phase, o.Order)", "true"}}},
 	{name: "an attempt outlasts its turn", test: hanging,
@@ -90,7 +94,9 @@ var pairMutants = []mutant{
 	{name: "an unplugged machine has long turns", test: "crm/control/pair.TestUnpluggedMachineLosesWithASlowDevice",
 		edits: []edit{{"crm/control/pair/race.go", "case o.Survey.NoCarrier:", "case false:"}}},
 	{name: "signs have no turn of their own", test: inTime,
-		edits: []edit{{"crm/control/pair/race.go", "GoesFirst: !own.HasAddress || !theirs.HasThirdHost", "GoesFirst: true"}}},
+		edits: []edit{
+			{"crm/control/pair/race.go", "GoesFirst: !own.HasAddress || !theirs.HasThirdHost", "GoesFirst: true"},
+		}},
 	{name: "devices have no delay", test: begins, edits: []edit{
 		{"crm/control/pair/turns.go", "ownLength: delay + s.DeviceDelay, peerLength: delay + s.PeerDeviceDelay",
 			"ownLength: delay, peerLength: delay"},
@@ -122,7 +128,9 @@ var pairMutants = []mutant{
 	{name: "maintenance does not count", test: inTime,
 		edits: []edit{{"crm/control/pair/settings.go", "s.Takeover = Nothing\n\treturn s", "return s"}}},
 	{name: "the last machine gives up", test: "crm/control/pair.TestLastMachineOutlastsItsGateway",
-		edits: []edit{{"crm/control/pair/takeover.go", "k.answeredSincePeerLeft || o.PeerHeartbeat", "o.PeerHeartbeat"}}},
+		edits: []edit{
+			{"crm/control/pair/takeover.go", "k.answeredSincePeerLeft || o.PeerHeartbeat", "o.PeerHeartbeat"},
+		}},
 	{name: "an unplugged machine keeps its data", test: inTime,
 		edits: []edit{{"crm/control/pair/takeover.go", " && o.Survey.Neighbour == Answered", ""}}},
 

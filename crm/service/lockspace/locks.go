@@ -2,11 +2,11 @@ package lockspace
 
 import "slices"
 
-// This file has the rules of fcntl(2) for the locks of one node.
+// This file has the rules of fcntl(2) for the locks of one node. The kernel leaves such locks on GFS2 to the daemon.
 
 // Lock is a POSIX lock on the bytes from Start to End, inclusive. Owner means something only on the lock's node.
 type Lock struct {
-	Space     uint32 `json:"space"`
+	Space     uint32 `json:"space"` // the ID of the file system's lockspace
 	Inode     uint64 `json:"inode"`
 	Start     uint64 `json:"start"`
 	End       uint64 `json:"end"`
@@ -62,10 +62,10 @@ func (all Locks) Without(l Lock) (left Locks) {
 
 // With returns the set after l was granted. l absorbs its owner's adjacent and overlapping locks of the same mode.
 func (all Locks) With(l Lock) Locks {
-	around := l
-	around.Start, around.End = l.Start-min(l.Start, 1), max(l.End, l.End+1) // one byte wider on each side, without overflow
+	widened := l // by one byte on each side, without overflow, so that it overlaps its neighbours
+	widened.Start, widened.End = l.Start-min(l.Start, 1), max(l.End, l.End+1)
 	for _, held := range all {
-		if held.Meets(around) && held.Exclusive == l.Exclusive {
+		if held.Meets(widened) && held.Exclusive == l.Exclusive {
 			l.Start, l.End = min(l.Start, held.Start), max(l.End, held.End)
 		}
 	}

@@ -1,9 +1,9 @@
-// Package lockspace decides which nodes are members of the kernel's DLM lockspaces, on which GFS2 depends. All nodes
-// share one [Record] through the replicated log, and [Next] returns one node's next step. Each change of the members
-// is a round: all members stop the lockspace, start it with the new list, and recover. The package must never drop a
-// member without proof that the member's boot has ended.
+// Package lockspace decides which nodes are members of the lockspaces of the kernel's distributed lock manager (DLM).
+// GFS2 has one lockspace for each file system. All nodes share one [Record] through the replicated log, and [Next]
+// returns one node's next step. Each change of the members is a round: all members stop the lockspace, start it with
+// the new list, and recover. The package must never drop a member without proof that the member's boot has ended.
 //
-// This package does no I/O; crm/service/dlm executes the steps. The labels L1 to L9 refer to the safety rules in DESIGN.md.
+// This package does no I/O; crm/service/dlm executes the steps. The safety rules L1 to L9 are listed in next.go.
 package lockspace
 
 import (
@@ -18,7 +18,7 @@ import (
 
 // Record is the state of all lockspaces. Its methods return changed copies.
 type Record struct {
-	// Version counts the changes. A new node's ID and a new round's number are the current version, so they are never reused.
+	// Version counts the changes. A new node or round takes the current version as its number, so none is reused.
 	Version int     `json:"version"`
 	Nodes   []Node  `json:"nodes,omitempty"`
 	Spaces  []Space `json:"spaces,omitempty"`
@@ -28,35 +28,38 @@ type Record struct {
 type Node struct {
 	ID   int        `json:"id"`
 	Name string     `json:"name"`
-	Boot string     `json:"boot"`
+	Boot string     `json:"boot"` // the kernel's boot ID
 	Addr netip.Addr `json:"addr"`
-	// Fenced is the time of the machine's last fencing before this boot, in Unix seconds. Any other time means a new fencing.
+	// Fenced is the time of the machine's last fencing before this boot, in Unix seconds. If the cluster has recorded
+	// any other time, the machine has been fenced since.
 	Fenced int64 `json:"fenced,omitempty"`
 }
 
 // Space is a lockspace with at least one member.
 type Space struct {
 	Name    string   `json:"name"`
-	Round   int      `json:"round"`
+	Round   int      `json:"round"` // the number of the current or last round
 	Members []Member `json:"members"`
-	// Journals carries over from round to round. Joiner is the node whose mount has begun this round, or 0.
+	// Journals carries over from round to round.
 	Journals Journals `json:"journals,omitempty"`
-	Joiner   int      `json:"joiner,omitempty"`
+	// Joiner is the node whose mount has begun this round, or 0. It cannot write before the round's recovery is over.
+	Joiner int `json:"joiner,omitempty"`
 }
 
-// Journals says whether the members' kernels know which GFS2 journal each member uses, and so can replay a dead member's (L9).
+// Journals says whether the members' kernels know which GFS2 journal each member uses, and so can replay that of a
+// member that dies. A kernel forgets this during a recovery, until the recovery has reached all members (L9).
 type Journals string
 
-// The values of Journals. A kernel forgets who uses which journal during a recovery, until the recovery has reached all members.
+// The values of Journals.
 const (
 	JournalsKnown  Journals = ""
 	JournalsUnsure Journals = "unsure" // a recovery may be in progress
-	JournalsLost   Journals = "lost"   // a member has died during a recovery, so the others would not replay its journal
+	JournalsLost   Journals = "lost"   // a member has died during a recovery; the others would not replay its journal
 )
 
 // Member is a node in a lockspace.
 type Member struct {
-	Node  int   `json:"node"`
+	Node  int   `json:"node"` // a Node.ID
 	Stage Stage `json:"stage"`
 }
 
@@ -70,25 +73,27 @@ const (
 	Recovered     Stage = "recovered" // it has restarted the lockspace, and its kernel has recovered
 )
 
-// Parse reads what [Record.String] wrote; "" is the empty record. It refuses unknown fields and values, which a later release
-// may have added, because this node would drop them when it writes the record back.
+// Parse reads what [Record.String] wrote; "" is the empty record. It refuses unknown fields and values, which a later
+// release may have added, because this node would drop them when it writes the record back.
 func Parse(text string) (r Record, _ error) {
 	if text == "" {
 		return r, nil
 	}
-	in := json.NewDecoder(strings.NewReader(text))
-	in.DisallowUnknownFields()
-	err := in.Decode(&r)
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(&r)
 	isInvalid := func(m Member) bool {
-		return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{StopRequested, Stopped, Recovered}, m.Stage)
+		return !r.hasNode(m.Node) || !slices.Contains([]Stage{StopRequested, Stopped, Recovered}, m.Stage)
 	}
-	for _, s := range r.Spaces {
-		if !slices.Contains([]Journals{JournalsKnown, JournalsUnsure, JournalsLost}, s.Journals) || slices.ContainsFunc(s.Members, isInvalid) {
-			err = errors.New("lockspace " + s.Name + " has an unknown member or state")
+	for _, space := range r.Spaces {
+		validJournals := slices.Contains([]Journals{JournalsKnown, JournalsUnsure, JournalsLost}, space.Journals)
+		if !validJournals || slices.ContainsFunc(space.Members, isInvalid) {
+			err = errors.New("lockspace " + space.Name + " has an unknown member or state")
 		}
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("the cluster's record of lockspaces cannot be read (%w): if other nodes run a later release, upgrade this node", err)
+		return Record{}, fmt.Errorf("the cluster's record of lockspaces cannot be read (%w): "+
+			"if other nodes run a later release, upgrade this node", err)
 	}
 	return r, nil
 }
@@ -104,6 +109,8 @@ func ID(name string) uint32 { return max(crc32.ChecksumIEEE([]byte(name)), 1) }
 // Node returns a node by its number; the zero value if there is none.
 func (r Record) Node(id int) Node { return find(r.Nodes, func(n Node) bool { return n.ID == id }) }
 
+func (r Record) hasNode(id int) bool { return r.Node(id).ID != 0 }
+
 // NodeOf returns the node of a machine's boot; the zero value if there is none.
 func (r Record) NodeOf(name, boot string) Node {
 	return find(r.Nodes, func(n Node) bool { return n.Name == name && n.Boot == boot })
@@ -115,6 +122,18 @@ func (r Record) Space(name string) Space {
 	s.Name = name
 	return s
 }
+
+// spacesOf returns the names of the lockspaces of which a node is a member.
+func (r Record) spacesOf(node int) (names []string) {
+	for _, space := range r.Spaces {
+		if space.hasMember(node) {
+			names = append(names, space.Name)
+		}
+	}
+	return names
+}
+
+func (s Space) hasMember(node int) bool { return s.Stage(node) != "" }
 
 // Stage returns a node's stage in the current round, or "" if the node is not a member.
 func (s Space) Stage(node int) Stage {
@@ -131,17 +150,20 @@ func (s Space) Nodes(stages ...Stage) (ids []int) {
 	return ids
 }
 
+// awaitsStops reports whether some member has yet to stop the lockspace for this round.
+func (s Space) awaitsStops() bool { return len(s.Nodes(StopRequested)) > 0 }
+
 // Settled reports whether the round is over.
 func (s Space) Settled() bool { return len(s.Nodes(StopRequested, Stopped)) == 0 }
 
-// next returns a copy with the next version, which the caller may change.
-func (r Record) next() Record {
-	return Record{r.Version + 1, slices.Clone(r.Nodes), slices.Clone(r.Spaces)}
+// nextVersion returns a copy with the next version, which the caller may change.
+func (r Record) nextVersion() Record {
+	return Record{Version: r.Version + 1, Nodes: slices.Clone(r.Nodes), Spaces: slices.Clone(r.Spaces)}
 }
 
 // withNode replaces the node that has n's ID. If there is none, it adds n with a new ID.
 func (r Record) withNode(n Node) Record {
-	r = r.next()
+	r = r.nextVersion()
 	if i := slices.IndexFunc(r.Nodes, func(o Node) bool { return o.ID == n.ID }); i >= 0 {
 		r.Nodes[i] = n
 		return r
@@ -151,61 +173,68 @@ func (r Record) withNode(n Node) Record {
 	return r
 }
 
-// withoutNode deletes a node, and begins a round in every lockspace (L3, L9).
+// withoutNode deletes a node. It begins a round in every lockspace, because all of them must be stopped before the
+// kernel is told of a failed node (L3).
 func (r Record) withoutNode(id int) Record {
-	next := r.next()
+	next := r.nextVersion()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool { return n.ID == id })
-	for _, s := range r.Spaces {
-		if s.Journals == JournalsUnsure && s.Stage(id) != "" && id != s.Joiner { // a joiner is exempt, because it cannot have written yet
-			s.Journals = JournalsLost
+	for _, space := range r.Spaces {
+		// A member that dies during a recovery leaves a journal that nobody replays (L9).
+		mayHaveWritten := space.hasMember(id) && id != space.Joiner
+		if space.Journals == JournalsUnsure && mayHaveWritten {
+			space.Journals = JournalsLost
 		}
-		next.begin(s, except(s.Nodes(), id))
+		next.beginRound(space, except(space.Nodes(), id))
 	}
 	return next
 }
 
+// withRound begins a round that gives a lockspace these members.
 func (r Record) withRound(name string, members []int) Record {
-	r = r.next()
-	r.begin(r.Space(name), members)
+	r = r.nextVersion()
+	r.beginRound(r.Space(name), members)
 	return r
 }
 
-// begin replaces a lockspace by a new round in which all members are StopRequested. Without members, it deletes the lockspace.
-func (r *Record) begin(was Space, members []int) {
-	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == was.Name })
-	s := Space{Name: was.Name, Round: r.Version, Journals: was.Journals}
+// beginRound replaces a lockspace, in place, by one whose members all have yet to stop. Without members, it deletes
+// the lockspace.
+func (r *Record) beginRound(old Space, members []int) {
+	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == old.Name })
+	space := Space{Name: old.Name, Round: r.Version, Journals: old.Journals}
 	for _, id := range members {
-		if was.Stage(id) == "" {
-			s.Joiner = id
+		if !old.hasMember(id) {
+			space.Joiner = id
 		}
-		s.Members = append(s.Members, Member{id, StopRequested})
+		space.Members = append(space.Members, Member{Node: id, Stage: StopRequested})
 	}
 	if len(members) > 0 {
-		r.Spaces = append(r.Spaces, s)
+		r.Spaces = append(r.Spaces, space)
 	}
 }
 
 // withStage notes how far a member has come.
 func (r Record) withStage(name string, node int, stage Stage) Record {
-	r = r.next()
-	s := &r.Spaces[slices.IndexFunc(r.Spaces, func(s Space) bool { return s.Name == name })]
-	s.Members = slices.Clone(s.Members)
-	s.Members[slices.Index(s.Nodes(), node)].Stage = stage
+	r = r.nextVersion()
+	space := &r.Spaces[slices.IndexFunc(r.Spaces, func(s Space) bool { return s.Name == name })]
+	space.Members = slices.Clone(space.Members)
+	space.Members[slices.Index(space.Nodes(), node)].Stage = stage
 	switch {
 	case stage == Recovered: // no kernel finishes its recovery before the recovery has reached all members
-		s.Journals = JournalsKnown
-	case s.Journals == JournalsKnown && len(s.Nodes(StopRequested)) == 0: // all members have stopped, so any of them may now begin the recovery
-		s.Journals = JournalsUnsure
+		space.Journals = JournalsKnown
+	case space.Journals == JournalsKnown && !space.awaitsStops(): // any member may now begin the recovery
+		space.Journals = JournalsUnsure
 	}
 	return r
 }
 
+// except returns a copy of ids without id.
 func except(ids []int, id int) []int {
 	return slices.DeleteFunc(slices.Clone(ids), func(other int) bool { return other == id })
 }
 
-func find[T any](all []T, is func(T) bool) (found T) {
-	if i := slices.IndexFunc(all, is); i >= 0 {
+// find returns the first element that matches, or the zero value.
+func find[T any](all []T, matches func(T) bool) (found T) {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
 		found = all[i]
 	}
 	return found
