@@ -30,7 +30,7 @@ func (d *daemon) enterAgain(ctx context.Context) {
 	servers := s.Servers()
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
 	established := i >= 0 && (servers[i].Voter || servers[i].Auxiliary || len(s.Voters()) != 2)
-	mayBeRemoved := !established && d.node.Remaining() <= 0
+	mayBeRemoved := !established && d.node.LeaseRemaining() <= 0
 	if !mayBeRemoved && !s.MayBeForgotten() {
 		return
 	}

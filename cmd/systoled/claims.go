@@ -46,10 +46,10 @@ func (d *daemon) runClaimCommand(ctx context.Context, op resources.Op) resources
 // claimingNode implements vipclaim.Node. It goes through the daemon, because the claimer is created before the node.
 type claimingNode struct{ d *daemon }
 
-func (n claimingNode) Remaining() time.Duration     { return n.d.node.Remaining() }
+func (n claimingNode) Remaining() time.Duration     { return n.d.node.LeaseRemaining() }
 func (n claimingNode) Manages(instance string) bool { return n.d.node.Manages(instance) }
 func (n claimingNode) Active() []*executor.Active   { return n.d.node.Executor().Active() }
-func (n claimingNode) Announced() []problem.Problem { return n.d.node.Announced() }
+func (n claimingNode) Announced() []problem.Problem { return n.d.node.AnnouncedProblems() }
 
 func (n claimingNode) Remind(ctx context.Context, instance string) (resources.Result, error) {
 	return n.d.node.Executor().Remind(ctx, instance)
@@ -62,7 +62,7 @@ func (n claimingNode) Apart() bool {
 
 func (n claimingNode) View() vipclaim.View {
 	d := n.d
-	s := vipclaim.View{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]vipclaim.Presence{}}
+	s := vipclaim.View{Lapses: d.node.LeaseLapses(), Reunions: d.node.Reunions(), Others: map[string]vipclaim.Presence{}}
 	if report, paired := d.node.Pair(); paired {
 		s.Peer = report.Peer
 	}

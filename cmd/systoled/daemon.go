@@ -268,7 +268,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
-		Fabric: d.gated, Clock: store.Boottime, Alarm: alarm, Ending: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
+		Fabric: d.gated, Clock: store.Boottime, BeatAlarm: alarm, LeaseEndAlarm: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(cpuSampler).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.gossipStates, Warnings: d.warnings, Problems: d.problems,
@@ -276,11 +276,11 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Lookup: gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(d.fenceUnlessRefused),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
-		Right:  d.leaseFile(),
-		Alerts: alerts.Deliverer{WithSecrets: d.secrets.WithSecrets}.Deliver,
-		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
-		Events: events.File(d.dir.EventsPath()),
-		Local:  local, Access: apiserver.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
+		SavedLease: d.leaseFile(),
+		Alerts:     alerts.Deliverer{WithSecrets: d.secrets.WithSecrets}.Deliver,
+		Inputs:     &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
+		Events:     events.File(d.dir.EventsPath()),
+		Local:      local, Access: apiserver.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
 		Watchdog: d.watchdogTime(), Wire: d.pairNetwork(),
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.metricsSource), Realtime: realtime, Stop: func(cause string) { stop(cleanStop(cause)) },
@@ -326,8 +326,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, WithSecrets: d.secrets.WithSecrets}
-	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, HasLease: func() bool { return d.node.Remaining() > 0 },
-		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
+	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, HasLease: func() bool { return d.node.LeaseRemaining() > 0 },
+		CatchUp: d.node.CatchUp, Announced: d.node.AnnouncedProblems, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
 		Responders: d.pairNetwork().conflictingMACs, FullRunDir: d.fullRunDir,
 		SilentGateways: new(vip.Gateways).AreSilent,
@@ -547,7 +547,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	if !d.reexec.Load() {
 		_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	}
-	hadLease := d.node.Remaining() > 0
+	hadLease := d.node.LeaseRemaining() > 0
 	hadPeer := d.hearsAPeer()
 	wait.Wait()
 	d.endGossip(hadLease)

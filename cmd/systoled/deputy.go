@@ -231,7 +231,7 @@ func (d *daemon) runDeputy(guarded bool) error {
 	}
 	d.openAgents(&lateNode{}, guard.Leftover{}, func() []cluster.Member { return nil }, nil)
 	return node.RunDeputy(context.Background(), node.Config{
-		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.leaseFile(), State: d.state(), Deputy: lockHolder,
+		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, SavedLease: d.leaseFile(), State: d.state(), Deputy: lockHolder,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Harmless: harmless(guarded, d.agents.Runs),
 	})

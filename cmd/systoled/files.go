@@ -39,7 +39,7 @@ type lateNode struct{ node atomic.Pointer[node.Node] }
 // Remaining implements resources.Lease.
 func (l *lateNode) Remaining() time.Duration {
 	if n := l.node.Load(); n != nil {
-		return n.Remaining()
+		return n.LeaseRemaining()
 	}
 	return 0
 }
@@ -104,7 +104,7 @@ type dataLease struct{ late *lateNode }
 // Remaining implements resources.Lease.
 func (l dataLease) Remaining() time.Duration {
 	if n := l.late.node.Load(); n != nil {
-		return max(n.Remaining(), n.UntilDue())
+		return max(n.LeaseRemaining(), n.UntilPolicyDue())
 	}
 	return 0
 }

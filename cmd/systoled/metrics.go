@@ -22,10 +22,10 @@ import (
 func (d *daemon) metricsSource() metrics.Source {
 	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.wire.Stats()
 	s := metrics.Source{
-		Now: time.Now(), CIB: d.node.Shown(),
+		Now: time.Now(), CIB: d.node.ShownCIB(),
 		Node: d.id.Node, DC: dc.Leader, Cluster: d.id.Cluster, Version: release.Version(),
-		Quorum: dc.Active || d.node.Remaining() > 0,
-		Lease:  d.node.Remaining(), Term: st.Term, Commit: st.Commit, Applied: st.Applied,
+		Quorum: dc.Active || d.node.LeaseRemaining() > 0,
+		Lease:  d.node.LeaseRemaining(), Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		FsyncP99: st.FsyncP99, Stalled: st.Stalled,
 		Datagrams:        metrics.Datagrams{Sent: wire.Sent, Received: wire.Received, Dropped: wire.Dropped, Refused: wire.Refused},
 		FailedHandshakes: wire.FailedHandshakes,

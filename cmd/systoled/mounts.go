@@ -11,7 +11,7 @@ import (
 // guardedNode gives package mountguard access to the node. It goes through the daemon, because the guard is created first.
 type guardedNode struct{ d *daemon }
 
-func (n guardedNode) Remaining() time.Duration     { return n.d.node.Remaining() }
+func (n guardedNode) Remaining() time.Duration     { return n.d.node.LeaseRemaining() }
 func (n guardedNode) CIB() *cib.CIB                { return n.d.node.CIB() }
 func (n guardedNode) Changed() <-chan struct{}     { return n.d.node.Changed() }
 func (n guardedNode) CatchUp(ctx context.Context)  { n.d.node.CatchUp(ctx) }

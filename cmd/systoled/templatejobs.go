@@ -28,7 +28,7 @@ func (d *daemon) templateJobs() *templatejob.Server {
 // takeInSites has the cluster store the values of sites that an earlier release has set up.
 func (d *daemon) takeInSites(ctx context.Context) {
 	d.jobs.TakeInSites(ctx, func() *cib.CIB {
-		if d.node.Remaining() <= 0 { // without a lease, the log may not have been replayed yet
+		if d.node.LeaseRemaining() <= 0 { // without a lease, the log may not have been replayed yet
 			return nil
 		}
 		d.node.CatchUp(ctx)

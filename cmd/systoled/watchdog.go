@@ -111,7 +111,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 		}()
 	}
 	mustStayArmed := func() bool { return d.node.WatchdogCounts() || staysArmed && d.reexec.Load() } // a reload may take longer than one timeout
-	err := watchdog.Watchdog{Device: d.extender, May: mayFeed, Counts: mustStayArmed, Remaining: d.node.UntilDue,
+	err := watchdog.Watchdog{Device: d.extender, May: mayFeed, Counts: mustStayArmed, Remaining: d.node.UntilPolicyDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !staysArmed && !d.node.WatchdogCounts() {
 		err = os.Remove(d.watchdogMarker())
@@ -127,5 +127,5 @@ func (d *daemon) countsOnWatchdog() bool {
 // mayFeedWatchdog reports whether the machine may stay up: its lease or ride-out has not ended, or the node needs no reset,
 // because it is allowed to continue without a lease or runs nothing that could do damage.
 func (d *daemon) mayFeedWatchdog() bool {
-	return d.node.UntilDue() > 0 || !d.node.NeedsReset()
+	return d.node.UntilPolicyDue() > 0 || !d.node.NeedsReset()
 }

@@ -25,7 +25,7 @@ func TestOperatorOnAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.runsOn("r1", "a")
-		c.until("b is in", func() bool { return c.nodes["b"].Remaining() > 0 && c.settled() })
+		c.until("b is in", func() bool { return c.nodes["b"].LeaseRemaining() > 0 && c.settled() })
 		b := c.nodes["b"]
 		_, err := b.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "crm_config", XML: `<cluster_property_set id="lists"><nvpair id="lists-on" name="enable-acl" value="true"/></cluster_property_set>`},

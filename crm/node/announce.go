@@ -41,7 +41,7 @@ const (
 
 func (l *problemMonitor) responsibility() responsibility {
 	switch {
-	case l.mode().Waits, !l.view.local.hasQuorum():
+	case l.mode().Waits, !l.overview.local.hasQuorum():
 		return cutOff
 	case l.store.DC().Active:
 		return leading
@@ -72,8 +72,8 @@ func (l *problemMonitor) run(ctx context.Context) {
 			journalGrown = l.adoptFromEarlierRun()
 		default:
 		}
-		l.view.liveness.poll(ctx, l.lost())
-		if l.view.permit.RidesOut() || l.mode().RidingOut { // raise no alert for a loss of contact that may still end in time
+		l.overview.liveness.poll(ctx, l.lost())
+		if l.overview.permit.RidesOut() || l.mode().RidingOut { // raise no alert for a loss of contact that may still end in time
 			continue
 		}
 		if now := l.responsibility(); now != role {
@@ -89,7 +89,7 @@ func (l *problemMonitor) run(ctx context.Context) {
 		l.noteClock(ctx)
 		last = l.evaluate(role, last)
 		if time.Since(timing.at) >= reevaluateEvery {
-			timing.found = l.slow()
+			timing.found = l.tooSlow()
 			timing.at = time.Now()
 		}
 		found := slices.Concat(l.withServices(l.localProblems()), timing.found, last.found)
@@ -126,7 +126,7 @@ func (l *problemMonitor) withContext(s alerts.Situation, role responsibility, ab
 		l.history.events.CatchUp()
 		return l.withServices(l.history.events.OpenProblems())
 	}
-	s.Shown = func() []problem.Problem { return l.shown(found) }
+	s.Shown = func() []problem.Problem { return l.withAnnounced(found) }
 	return s
 }
 
@@ -197,16 +197,16 @@ func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
 // noteQuorum records whether there is quorum. If no DC is recording which nodes are silent, it also probes the nodes itself.
 func (l *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
-	quorate := l.view.local.hasQuorum()
+	quorate := l.overview.local.hasQuorum()
 	switch {
-	case !quorate || l.view.local.pairWithoutDC() != nil:
+	case !quorate || l.overview.local.pairWithoutDC() != nil:
 		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
 	case l.store.DC().Apart:
 		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.silent, l.quorate = silent, l.quorate || quorate
+	l.silent, l.hadQuorum = silent, l.hadQuorum || quorate
 }
 
 // evaluate finds the problems in the CIB. It returns last if that is still valid.
@@ -218,8 +218,8 @@ func (l *problemMonitor) evaluate(role responsibility, last cachedEvaluation) ca
 		return cachedEvaluation{}
 	}
 	s := l.store.Snapshot()
-	v, age := cachedEvaluation{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
-	v.alive = l.view.liveness.answering()
+	v, age := cachedEvaluation{of: s.CIB, plan: l.overview.controllerState.Load(), at: time.Now()}, time.Since(last.at)
+	v.alive = l.overview.liveness.answering()
 	validFor := reevaluateEvery
 	if last.outdated {
 		validFor = forecastEvery
@@ -233,7 +233,7 @@ func (l *problemMonitor) evaluate(role responsibility, last cachedEvaluation) ca
 	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}
-	v.evaluation = l.findProblems(l.view.local.shownCIB(s), forecastEvery)
+	v.evaluation = l.findProblems(l.overview.local.shownCIB(s), forecastEvery)
 	v.took = time.Since(v.at)
 	return v
 }

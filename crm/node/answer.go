@@ -83,7 +83,7 @@ func (h *heartbeater) handleMessage(m lease.Message) {
 			return
 		}
 		h.contact = h.clock()
-		h.meter.granted(m.Seq, h.contact)
+		h.meter.noteGrant(m.Seq, h.contact)
 		h.permit.Granted(m)
 		h.noteGrant(m)
 	case lease.Hello:

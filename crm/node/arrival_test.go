@@ -27,7 +27,7 @@ func TestTargetKnowsWhatArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		a, b := c.nodes["a"], c.nodes["b"]
-		c.until("b holds a lease", func() bool { return b.Remaining() > 0 })
+		c.until("b holds a lease", func() bool { return b.LeaseRemaining() > 0 })
 		for _, to := range []string{"b", "a remote node"} {
 			if err := (announcer{fabric: a.cfg.Fabric, rpc: a.gateway.rpc}).announce(t.Context(), leaving(to)); err != nil {
 				t.Fatalf("to %s: %v", to, err)

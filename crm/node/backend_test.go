@@ -21,7 +21,7 @@ func TestAPIOnAFollower(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.runsOn("r1", "a")
 		c.until("b and c have their leases, and the CIB says so", func() bool {
-			return c.nodes["b"].Remaining() > 0 && c.settled() && !command.RecordOf(c.dc().CIB(), "c").Gone()
+			return c.nodes["b"].LeaseRemaining() > 0 && c.settled() && !command.RecordOf(c.dc().CIB(), "c").Gone()
 		})
 		b := c.nodes["b"].backend()
 		ctx := t.Context()
@@ -181,7 +181,7 @@ func TestLostQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.until("all are in", func() bool {
-			return c.settled() && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0
+			return c.settled() && c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0
 		})
 		c.nodes["b"].powerOff()
 		c.nodes["c"].powerOff()
@@ -292,7 +292,7 @@ func TestForce(t *testing.T) {
 			t.Errorf("check: %+v, %v", r, err)
 		}
 		c.net.Isolate(n.addr())
-		c.until("no lease", func() bool { return n.Remaining() == 0 })
+		c.until("no lease", func() bool { return n.LeaseRemaining() == 0 })
 		if r, err := b.Force(t.Context(), api.ForceRequest{Resource: "r1", Action: "start"}); err == nil {
 			t.Errorf("started without a lease: %+v", r)
 		}
@@ -305,7 +305,9 @@ func TestForce(t *testing.T) {
 func TestSettleOutlivesTheDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
-		c.until("all are in", func() bool { return c.settled() && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 })
+		c.until("all are in", func() bool {
+			return c.settled() && c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0
+		})
 		c.world.change(func() { c.world.slow = 5 * time.Second })
 		b := c.nodes["b"].backend()
 		if r, err := b.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpCreate, Section: "resources", XML: toy(1)}}}); err != nil || r.Code != 0 {

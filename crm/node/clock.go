@@ -69,7 +69,7 @@ func (l *problemMonitor) wrongClock() []problem.Problem {
 		early, late = late, early
 	}
 	by := skew.ahead.Abs().Round(time.Minute) // the DC gives its time in whole seconds
-	return l.fault("clock", fmt.Sprintf("The clock of node %s is %s ahead of that of %s", early, problem.Length(by), late),
+	return l.machineWarning("clock", fmt.Sprintf("The clock of node %s is %s ahead of that of %s", early, problem.Length(by), late),
 		"Retries, time limits and the history depend on it.",
 		`Compare "date" on both, and run "timedatectl set-ntp true" on the one that is wrong.`)
 }

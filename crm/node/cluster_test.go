@@ -411,7 +411,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
 		Alerts: n.deliverAlert, AlertLedger: &n.ledger,
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
-		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
+		State: n.state, SavedLease: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
 		FlushGuard: n.flushGuard, Deputy: n.note, Wire: testWire{n}, Events: n.journal,
 		AllowWatchdog: func(span time.Duration) error {
 			if n.watchdogStuck.Load() {
@@ -543,7 +543,7 @@ func (c *testCluster) dump() string {
 		if n := c.nodes[name]; n != nil && n.stop != nil {
 			ctl := n.Controller()
 			fmt.Fprintf(&b, "%s: dc %+v controller %v, index %d, cause %q, waits for %v %+v, lease %v\n",
-				name, n.Store().DC(), ctl.State, ctl.Index, ctl.Trigger, ctl.Waiting, ctl.Pending(), n.Remaining())
+				name, n.Store().DC(), ctl.State, ctl.Index, ctl.Trigger, ctl.Waiting, ctl.Pending(), n.LeaseRemaining())
 			if n.Store().DC().Active {
 				b.WriteString(n.CIB().String())
 			}

@@ -54,7 +54,7 @@ func TestEventsOfALostNode(t *testing.T) {
 		dc.api.history.events.Learn([]api.HistoryEvent{{ID: "1.9", Text: "before everything"}})
 		n.powerOff()
 		n.start(nil)
-		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })
+		c.until("it is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		time.Sleep(2 * askAfter)
 		if reported, heard := dc.story(t), n.story(t); !slices.Equal(reported, heard) {
 			t.Errorf("%s tells another story:\n%s\nthan:\n%s", n.name, strings.Join(heard, "\n"), strings.Join(reported, "\n"))

@@ -84,7 +84,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	end := f.history.Begin(e)
 	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastIncarnationOfBoot(r.Target), By: alerts.By(e)}
 	var proof *command.Fencing
-	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
+	prove := f.proofs.BeginFencing(r.Target, proofSourceOf(client))
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
 	heard = heard && !f.mode().Disconnected // a pair disconnects a moment before the peer's last heartbeat expires
@@ -237,7 +237,7 @@ func (f *fences) runForDC(ctx context.Context, call fencing.Call) resources.Resu
 	defer release()
 	reason := cmp.Or(command.RecordOf(f.cib(), call.Target).FenceRequest(), call.Reason, "it was the DC, and ordered its own fencing")
 	e := fencing.Event{Target: call.Target, Action: call.Action, Client: ownClient, Origin: call.Target, Reason: reason, Requested: time.Now()}
-	prove := f.proofs.BeginFencing(call.Target, sourceOf(ownClient))
+	prove := f.proofs.BeginFencing(call.Target, proofSourceOf(ownClient))
 	res := f.runToCompletion(ctx, call)
 	if !fencing.HasFenced(ctx, call, res, f.runDevice) {
 		prove(nil)

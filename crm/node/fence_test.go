@@ -19,7 +19,7 @@ func TestPriorityFencingDelay(t *testing.T) {
 	for _, delay := range []time.Duration{0, 15 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 2, 1, "priority-fencing-delay", delay.String())
-			c.until("both are in", func() bool { return c.settled() && c.nodes["b"].Remaining() > 0 })
+			c.until("both are in", func() bool { return c.settled() && c.nodes["b"].LeaseRemaining() > 0 })
 			dc := c.dc()
 			n := c.others(dc)[0]
 			c.ban("r1", dc.name)
@@ -118,7 +118,7 @@ func TestBackBeforeTheDeviceAnswers(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		c.until("settled", c.settled)
-		if s := command.RecordOf(c.dc().CIB(), n.name).Promise; command.RecordOf(c.dc().CIB(), n.name).Gone() || s.Policy != lease.PolicyStop || n.Remaining() == 0 {
+		if s := command.RecordOf(c.dc().CIB(), n.name).Promise; command.RecordOf(c.dc().CIB(), n.name).Gone() || s.Policy != lease.PolicyStop || n.LeaseRemaining() == 0 {
 			t.Errorf("%s is not online again\n%s", n.name, c.dump())
 		}
 		if fenced := c.world.count("fence " + n.name); fenced != 1 {
@@ -161,7 +161,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 			}
 		}
 		n.start(nil)
-		c.until("the node itself is back", func() bool { return n.Remaining() > 0 && c.settled() })
+		c.until("the node itself is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		if got := c.world.count("fence " + n.name); got != 1 {
 			t.Errorf("fenced %d times", got)
 		}

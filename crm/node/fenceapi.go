@@ -128,7 +128,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		if _, heard := f.proofs.Heard(target); heard {
 			return stillUp
 		}
-		submitProof := f.proofs.BeginFencing(target, sourceOf(e.Client))
+		submitProof := f.proofs.BeginFencing(target, proofSourceOf(e.Client))
 		submitProof(&command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
 		err := f.proofs.AwaitAlone(ctx)
 		f.addToHistory(e, "a human", err)

@@ -65,7 +65,7 @@ func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Foreca
 
 func (l *problemMonitor) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
 	return forecast.Facts{
-		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.local.auxiliaries(), Pair: r,
+		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.overview.local.auxiliaries(), Pair: r,
 	}
 }
 
@@ -76,7 +76,7 @@ func (n *Node) Outage() (o forecast.Outage) {
 			n.log.Error("cannot tell what the shutdown will stop; please report this bug", "err", panicked)
 		}
 	}()
-	f := n.api.problemMonitor.forecastFacts(status.Unpack(n.Shown().Root(), time.Now()), nil)
+	f := n.api.problemMonitor.forecastFacts(status.Unpack(n.ShownCIB().Root(), time.Now()), nil)
 	if r := n.mode(); r.Paired {
 		f.Pair = &r.Report
 	}
@@ -85,10 +85,10 @@ func (n *Node) Outage() (o forecast.Outage) {
 
 // Failover implements apiserver.Forecaster.
 func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	f, open := l.current(ctx)
+	f, open := l.forecastAndProblems(ctx)
 	// A node that has started without a leader has applied nothing. The list of members, which assess needs, would wait for that.
 	hasApplied := l.store.Snapshot().Index > 0
-	switch assess := l.view.cfg.Assess; {
+	switch assess := l.overview.cfg.Assess; {
 	case plain:
 	case assess == nil, !hasApplied:
 		f = f.Given(open)

@@ -87,10 +87,10 @@ func (h *host) CIB(ctx context.Context) ([]byte, error) {
 
 // Drain moves all resources away and gives up the vote, before this node is removed. stay undoes that.
 func (h *host) Drain(ctx context.Context) (stay func(), err error) {
-	if err := cmp.Or(h.voters.refuseLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
+	if err := cmp.Or(h.voters.refuseMajorityLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
 		return nil, err
 	}
-	stay, err = h.departure.drain(ctx, h.departure.abandoned)
+	stay, err = h.departure.drain(ctx, h.departure.hasLostDC)
 	if err != nil {
 		stay()
 		return stay, err
@@ -101,14 +101,14 @@ func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 
 func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx) }
 
-func (h *host) Stop(cause string) { h.departure.stop(cause) }
+func (h *host) Stop(cause string) { h.departure.stopDaemon(cause) }
 
 func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 	unchanged := store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr, Auxiliary: h.store.IsAuxiliary(e.Name)}
 	if slices.Contains(h.store.Servers(), unchanged) {
 		return nil // already a member: nodes without a vote repeat the request to check that
 	}
-	if err := h.refuseThird(ctx, e); err != nil {
+	if err := h.refuseUnfitThirdNode(ctx, e); err != nil {
 		return err
 	}
 	return h.enrol(ctx, e)
@@ -234,7 +234,7 @@ func (h *host) keepVoters(ctx context.Context) {
 				h.departure.handOver(ctx)
 				continue
 			}
-			h.keepPair(ctx, heard)
+			h.evictStalledJoiners(ctx, heard)
 		}
 	}
 }

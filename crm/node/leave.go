@@ -41,9 +41,9 @@ const (
 type stage int32
 
 const (
-	staying   stage = iota
-	draining        // it has asked the DC to move its resources away
-	announced       // its beats say that it leaves
+	stageStaying   stage = iota
+	stageDraining        // it has asked the DC to move its resources away
+	stageAnnounced       // its beats say that it leaves
 )
 
 // departure ends this run of the daemon in good order: the node leaves the cluster, or the daemon restarts (restart.go).
@@ -65,18 +65,18 @@ type departure struct {
 	heard   *beatInfos
 	strays  strays
 
-	beatNow chan struct{}      // makes the heartbeater send a beat at once
-	stop    func(cause string) // Config.Stop
-	show    func(text string)  // Config.Waiting
+	beatNow    chan struct{}      // makes the heartbeater send a beat at once
+	stopDaemon func(cause string) // Config.Stop
+	show       func(text string)  // Config.Waiting
 
-	stage     atomic.Int32
-	restart   atomic.Int64  // the restart grant that this node asks for, in nanoseconds
-	ordered   chan struct{} // the DC has moved everything away and orders this node to leave
-	dismissed chan struct{} // the DC orders this node to leave, although it has not asked to
+	stage        atomic.Int32
+	restartPause atomic.Int64  // the restart grant that this node asks for, in nanoseconds
+	ordered      chan struct{} // the DC has moved everything away and orders this node to leave
+	dismissed    chan struct{} // the DC orders this node to leave, although it has not asked to
 }
 
-func (d *departure) at(s stage) bool { return stage(d.stage.Load()) == s }
-func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
+func (d *departure) inStage(s stage) bool { return stage(d.stage.Load()) == s }
+func (d *departure) enter(s stage)        { d.stage.Store(int32(s)) }
 
 // Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node announces that
 // it leaves. Without a DC it stops everything itself. The caller must cancel Run's context afterwards.
@@ -89,7 +89,7 @@ func (d *departure) Leave(ctx context.Context) error {
 		return d.leaveRunning(ctx)
 	}
 	quiet := d.remind(bounded)
-	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.abandoned() })
+	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.hasLostDC() })
 	quiet()
 	if err != nil {
 		d.log.Warn("this node is now stopping its resources itself", "cause", err)
@@ -177,14 +177,14 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 	case <-d.ordered: // left over from an earlier attempt
 	default:
 	}
-	d.enter(draining)
+	d.enter(stageDraining)
 	stay = func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
 		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
 			d.log.Warn("this node has cancelled its shutdown, but could not notify the DC; run \"crm node ready\"", "err", err)
 		}
-		d.enter(staying)
+		d.enter(stageStaying)
 		d.vote.Stay()
 	}
 	if d.mode().SurvivesOneLoss { // now, so that the role does not change hands while the resources start
@@ -226,9 +226,9 @@ func (d *departure) idleWithoutLease() bool {
 	return d.permit.Remaining() == 0 && len(d.exec.Active()) == 0
 }
 
-// abandoned reports whether this node has been without a lease for longer than an election takes. A daemon that has just been started
+// hasLostDC reports whether this node has been without a lease for longer than an election takes. A daemon that has just been started
 // has more time to get its first one.
-func (d *departure) abandoned() bool {
+func (d *departure) hasLostDC() bool {
 	span := d.timing.DetectWithin
 	return d.clock() >= d.permit.End()+2*span && time.Since(d.started) >= 10*span
 }
@@ -267,7 +267,7 @@ func (d *departure) announceLeaving(ctx context.Context) error {
 	d.deliverResults(ctx)
 	d.resign(ctx)
 	d.handOver(ctx)
-	d.enter(announced)
+	d.enter(stageAnnounced)
 	for range lastBeats {
 		wake.Nudge(d.beatNow)
 		if !wake.Sleep(ctx, leavePoll) {
@@ -290,7 +290,7 @@ func (d *departure) handOver(ctx context.Context) {
 // shutdownOrdered is called when the DC has moved everything away and orders this node to leave.
 func (d *departure) shutdownOrdered() {
 	wake.Nudge(d.ordered)
-	if d.at(staying) {
+	if d.inStage(stageStaying) {
 		wake.Nudge(d.dismissed)
 	}
 }
@@ -305,7 +305,7 @@ func (d *departure) run(ctx context.Context) {
 	if d.mode().Paired {
 		d.announceLeaving(ctx)
 	}
-	d.stop("the DC ordered this node to shut down")
+	d.stopDaemon("the DC ordered this node to shut down")
 }
 
 // askToShutDown asks the DC to move all resources away from a node and to end its daemon.

@@ -108,7 +108,7 @@ func TestNodeThatWasNeverHeardIsNotOnline(t *testing.T) {
 		b.powerOff()
 		b.start(nil)
 		time.Sleep(10 * time.Second)
-		shown := b.Shown()
+		shown := b.ShownCIB()
 		if command.RecordOf(shown, a.name).Online || !command.RecordOf(shown, b.name).Online {
 			t.Errorf("shown: %s", shown.Status())
 		}

@@ -46,7 +46,7 @@ func maintenance(t *testing.T, end func(*testing.T, *testNode), onDC, over bool,
 	n := c.holder("r1")
 	if onDC {
 		c.until("all hold leases", func() bool {
-			return c.nodes["a"].Remaining() > 0 && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0
+			return c.nodes["a"].LeaseRemaining() > 0 && c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0
 		})
 		if err := c.dc().Store().HandOver(t.Context()); err != nil {
 			t.Fatal(err)
@@ -89,7 +89,7 @@ func maintenance(t *testing.T, end func(*testing.T, *testNode), onDC, over bool,
 	if !over {
 		set("false")
 	}
-	c.until("managed again", func() bool { return n.permit.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
+	c.until("managed again", func() bool { return n.permit.Policy() == lease.PolicyStop && n.LeaseRemaining() > 0 && c.settled() })
 	still(10*time.Second, "managed")
 	if got := c.world.count("start r1 " + n.name); got != starts {
 		t.Errorf("%d starts, want none", got-starts)

@@ -62,10 +62,10 @@ type Config struct {
 	Fabric transport.Fabric
 	Clock  lease.Clock // times the leases; everything else uses package time
 	Timing lease.Timing
-	// Alarm is the timer for the beats, Ending that for the end of this node's lease. nil means a timer of the Go runtime.
-	Alarm, Ending leaseholder.Alarm
-	Planner       controller.Planner // the scheduler
-	Log           *slog.Logger
+	// BeatAlarm is the timer for the beats, LeaseEndAlarm that for the end of this node's lease. nil means a timer of the Go runtime.
+	BeatAlarm, LeaseEndAlarm leaseholder.Alarm
+	Planner                  controller.Planner // the scheduler
+	Log                      *slog.Logger
 
 	// Store says where the log is kept. [New] fills in its Node, Fabric, Timing, Clock and Log.
 	Store store.Config
@@ -105,10 +105,10 @@ type Config struct {
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
 
-	// State keeps the executor's list of running resources across a restart of the daemon, Right keeps
+	// State keeps the executor's list of running resources across a restart of the daemon, SavedLease keeps
 	// the lease. Both must be empty after a boot. nil keeps nothing.
-	State executor.Store
-	Right leaseholder.Store
+	State      executor.Store
+	SavedLease leaseholder.Store
 	// Kill ends by force what a resource's stop has not ended in time, as executor.Config has it.
 	Kill func(ctx context.Context, op resources.Op) error
 	// Deputy stores the stop deadline for the process that calls [RunDeputy] if the daemon dies; nil if there is no such process.
@@ -273,8 +273,8 @@ func (n *Node) CIB() *cib.CIB { return n.cib() }
 // Changed returns a channel that is closed when that copy may have changed. Call it before [Node.CIB], to miss nothing.
 func (n *Node) Changed() <-chan struct{} { return n.store.Snapshot().Next }
 
-// Shown returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
-func (n *Node) Shown() *cib.CIB { return n.api.overview.local.shownCIB(n.store.Snapshot()) }
+// ShownCIB returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
+func (n *Node) ShownCIB() *cib.CIB { return n.api.overview.local.shownCIB(n.store.Snapshot()) }
 
 // TryAlert makes one attempt to deliver an alert, for "crm alert test". Config.Alerts must be set.
 func (n *Node) TryAlert(ctx context.Context, c alerts.Call) error { return n.alerts.Try(ctx, c) }
@@ -282,14 +282,14 @@ func (n *Node) TryAlert(ctx context.Context, c alerts.Call) error { return n.ale
 // Controller returns what this node is doing as DC. Its state is Off if this node is not DC.
 func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load() }
 
-// Remaining is how long this node may still run resources.
-func (n *Node) Remaining() time.Duration { return n.permit.Remaining() }
+// LeaseRemaining is how long this node may still run resources.
+func (n *Node) LeaseRemaining() time.Duration { return n.permit.Remaining() }
 
-// Lapses counts how often the lease has come back after its end.
-func (n *Node) Lapses() uint64 { return n.permit.Lapses() }
+// LeaseLapses counts how often the lease has come back after its end.
+func (n *Node) LeaseLapses() uint64 { return n.permit.Lapses() }
 
-// UntilDue returns the time until no-quorum-policy applies: the rest of the lease, and the ride-out after it.
-func (n *Node) UntilDue() time.Duration { return n.permit.UntilDue() }
+// UntilPolicyDue returns the time until no-quorum-policy applies: the rest of the lease, and the ride-out after it.
+func (n *Node) UntilPolicyDue() time.Duration { return n.permit.UntilDue() }
 
 // RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
 func (n *Node) RideOutLeft() time.Duration { return min(n.permit.RideOut(), n.permit.UntilDue()) }
@@ -316,8 +316,8 @@ func (n *Node) Notify(e alerts.Event) {
 	}
 }
 
-// Announced returns the problems that are open according to this node's history.
-func (n *Node) Announced() []problem.Problem { return n.api.history.events.OpenProblems() }
+// AnnouncedProblems returns the problems that are open according to this node's history.
+func (n *Node) AnnouncedProblems() []problem.Problem { return n.api.history.events.OpenProblems() }
 
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
 func (n *Node) BeatAges() map[string]time.Duration { return n.heartbeater.heard.ages() }

@@ -51,7 +51,7 @@ func TestLostDC(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.runsOn("r1", "a")
 		c.until("all are in", func() bool { return len(c.nodes["a"].Store().Servers()) == 3 && c.settled() })
-		c.until("b and c hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 })
+		c.until("b and c hold leases", func() bool { return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 })
 		c.nodes["a"].powerOff()
 		took := c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 })
 		c.neverTwice()
@@ -77,7 +77,7 @@ func TestCutOffNodeStops(t *testing.T) {
 			t.Error("the node did not stop r1 when its lease ended")
 		}
 		c.net.HealAll()
-		c.until("the node is back", func() bool { return n.Remaining() > 0 && c.settled() })
+		c.until("the node is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		time.Sleep(5 * time.Second)
 		c.neverTwice()
 	})
@@ -110,7 +110,9 @@ func TestRestartOfTheDCWithinTheLease(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 3, 1, noFencing...)
 			c.runsOn("r1", "a")
-			c.until("all hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
+			c.until("all hold leases", func() bool {
+				return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 && c.settled()
+			})
 			a := c.nodes["a"]
 			starts := c.world.count("start r1 a")
 			a.kill()
@@ -170,7 +172,7 @@ func TestNotBackInTime(t *testing.T) {
 			return len(on) == 1 && on[0] != n.name
 		})
 		n.daemon(nil)
-		c.until("the node is back", func() bool { return n.Remaining() > 0 && c.settled() })
+		c.until("the node is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		time.Sleep(5 * time.Second)
 		c.neverTwice()
 		if on := c.world.where("r1"); len(on) != 1 || on[0] == n.name {
@@ -210,7 +212,7 @@ func TestLateResultsDisturbNothing(t *testing.T) {
 				if restarts {
 					n.daemon(nil)
 				}
-				c.until("the node is back", func() bool { return n.Remaining() > 0 && c.settled() })
+				c.until("the node is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 				time.Sleep(15 * time.Second)
 				if stops := c.world.count("stop r1 " + on); stops > 0 {
 					t.Errorf("late %s, the daemon restarts %t: r1 was stopped %d times on %s, where it ran well", late, restarts, stops, on)
@@ -230,7 +232,7 @@ func TestOrderOfAnOlderTermIsRefused(t *testing.T) {
 		n := c.holder("r1")
 		_, term := n.permit.DC()
 		r := n.intake.accept(t.Context(), orderMessage{DC: "a", Term: term - 1, Op: resources.Op{Resource: "r1", Action: resources.ActionStop}})
-		if r == nil || r.Term != term || r.Later {
+		if r == nil || r.Term != term || r.RetryLater {
 			t.Errorf("got %+v, want a refusal that names term %d", r, term)
 		}
 	})
@@ -288,7 +290,9 @@ func TestDCLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.runsOn("r1", "a")
-		c.until("all hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
+		c.until("all hold leases", func() bool {
+			return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 && c.settled()
+		})
 		if err := c.nodes["a"].Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -353,7 +357,7 @@ func TestWitnessOfAKnownName(t *testing.T) {
 // allIn waits until b and c have their leases.
 func (c *testCluster) allIn() {
 	c.until("all are in", func() bool {
-		return c.settled() && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0
+		return c.settled() && c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0
 	})
 }
 
@@ -474,8 +478,8 @@ func TestDCLossLeavesOthersAlone(t *testing.T) {
 		least := time.Hour
 		dc.powerOff()
 		c.until("another DC", func() bool {
-			least = min(least, n.Remaining())
-			return c.dc() != nil && n.Remaining() > 200*time.Millisecond
+			least = min(least, n.LeaseRemaining())
+			return c.dc() != nil && n.LeaseRemaining() > 200*time.Millisecond
 		})
 		t.Logf("the lease was down to %v", least)
 		time.Sleep(10 * time.Second)
@@ -581,7 +585,9 @@ func TestLostDCDelaysOnlyWhatItRan(t *testing.T) {
 		change(api.OpCreate, slow("r1"))
 		c.runsOn("r1", "a")
 		change(api.OpCreate, `<primitive id="r2" class="ocf" provider="test" type="Toy"><meta_attributes id="r2-m"><nvpair id="r2-m-t" name="target-role" value="Stopped"/></meta_attributes></primitive>`)
-		c.until("all hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
+		c.until("all hold leases", func() bool {
+			return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 && c.settled()
+		})
 		c.until("the bound is recorded", func() bool { return command.RecordOf(c.dc().CIB(), "a").Promise.GiveUp > 20*time.Second })
 		c.nodes["a"].powerOff()
 		c.until("another DC", func() bool { return c.dc() != nil && c.dc().name != "a" })

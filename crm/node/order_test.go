@@ -25,7 +25,7 @@ import (
 func TestOrderForAnEarlierRunIsRefused(t *testing.T) {
 	in := &intake{name: "b", incarnation: 7 << 16}
 	refused := in.accept(t.Context(), orderMessage{DC: "a", Term: 1, Incarnation: 6 << 16})
-	if refused == nil || refused.Later {
+	if refused == nil || refused.RetryLater {
 		t.Errorf("order for another run: %+v, want a refusal for good", refused)
 	}
 }
@@ -42,7 +42,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 				n = o
 			}
 		}
-		c.until("it holds a lease", func() bool { return n.Remaining() > 0 })
+		c.until("it holds a lease", func() bool { return n.LeaseRemaining() > 0 })
 		dc := c.dc()
 		late := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Incarnation: n.incarnation, Key: "1:1:0:late",
 			Op: resources.Op{Instance: "r1", Resource: "r1", Node: n.name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
@@ -52,7 +52,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 		c.net.Isolate(n.addr())
 		c.until("it is lost", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Gone() })
 		c.net.HealAll()
-		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })
+		c.until("it is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		if r := n.intake.accept(t.Context(), late); r == nil {
 			t.Error("the late order is taken")
 		}
@@ -147,7 +147,7 @@ func TestOrdersGoTogether(t *testing.T) {
 		tries[m.Action]++
 		switch {
 		case m.Action == 1 && tries[1] < 3:
-			return &refusal{Reason: "busy", Later: true}
+			return &refusal{Reason: "busy", RetryLater: true}
 		case m.Action == 2:
 			return &refusal{Reason: "never"}
 		}

@@ -44,7 +44,7 @@ type overview struct {
 	unmanaged   *unmanaged
 	changed     *wake.Bell // rings when the CIB or the controller's snapshot has changed
 
-	snapshot *atomic.Pointer[controller.Snapshot] // the driver's
+	controllerState *atomic.Pointer[controller.Snapshot] // the driver's
 }
 
 // Status implements apiserver.Backend. The links are those of this node, even if the rest is the DC's.
@@ -96,12 +96,12 @@ func (o *overview) status(ctx context.Context) api.Status {
 		if name == o.name {
 			out.NodeID = ns.ID
 		}
-		o.heartbeater.describe(&ns)
+		o.heartbeater.describeTrouble(&ns)
 		out.Nodes = append(out.Nodes, ns)
 	}
 	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	if d.Active {
-		out.Transition = transitionStatus(*o.snapshot.Load())
+		out.Transition = transitionStatus(*o.controllerState.Load())
 		return out
 	}
 	out.Transition.State = api.TransitionNoDC
@@ -191,7 +191,7 @@ func (o *overview) settled(ctx context.Context, index uint64, timeout time.Durat
 	late := time.After(timeout)
 	for {
 		next := o.changed.Wait()
-		s := *o.snapshot.Load()
+		s := *o.controllerState.Load()
 		if s.Settled() && s.Index >= index {
 			return api.Settled{Settled: true, Index: s.Index}, nil
 		}
@@ -213,7 +213,7 @@ func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event,
 			dc, _ := o.permit.DC()
 			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.permit.Remaining() > 0}
 			if o.store.DC().Active {
-				e.Transition = string(transitionStates[o.snapshot.Load().State])
+				e.Transition = string(transitionStates[o.controllerState.Load().State])
 			}
 			if s.Index > after && !yield(e, nil) {
 				return
@@ -237,7 +237,7 @@ func (o *overview) Directors(ctx context.Context) ([]directorstate.Node, error) 
 
 func (o *overview) TransitionGraph(ctx context.Context) ([]byte, error) {
 	return askDC(ctx, o.gateway, func() ([]byte, error) {
-		g := o.snapshot.Load().Graph
+		g := o.controllerState.Load().Graph
 		if g == nil {
 			return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}
 		}

@@ -855,7 +855,7 @@ func TestPairRefusesOrdersOutOfScope(t *testing.T) {
 			from, to *testNode
 			refused  bool
 		}{{a, a, false}, {b, b, true}, {b, a, true}} {
-			if got := order.to.intake.outOfScope(orderMessage{DC: order.from.name, Op: start}); (got != nil) != order.refused {
+			if got := order.to.intake.refuseOutOfScope(orderMessage{DC: order.from.name, Op: start}); (got != nil) != order.refused {
 				t.Errorf("an order from %s to %s: %v", order.from.name, order.to.name, got)
 			}
 		}

@@ -91,17 +91,17 @@ func (h *heartbeater) postConditions(now time.Duration) {
 	}
 }
 
-// describe adds to the status of a node what keeps it from working. Only the leader knows that.
-func (h *heartbeater) describe(s *api.NodeStatus) {
+// describeTrouble adds to the status of a node what keeps it from working. Only the leader knows that.
+func (h *heartbeater) describeTrouble(s *api.NodeStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var lasted time.Duration
-	s.Trouble, lasted = h.fault(s.Name)
+	s.Trouble, lasted = h.troubleOf(s.Name)
 	s.Stalled = api.FromDuration(lasted)
 }
 
-// fault says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
-func (h *heartbeater) fault(node string) (string, time.Duration) {
+// troubleOf says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
+func (h *heartbeater) troubleOf(node string) (string, time.Duration) {
 	if h.health == nil || node == h.name {
 		return "", 0
 	}

@@ -44,7 +44,7 @@ func TestHalfBrokenNodeStaysOut(t *testing.T) {
 				c.net.Impair(n.addr(), defect)
 				n.start(nil)
 				for range 80 {
-					if time.Sleep(100 * time.Millisecond); n.Remaining() > 0 || !c.dc().Controller().Settled() {
+					if time.Sleep(100 * time.Millisecond); n.LeaseRemaining() > 0 || !c.dc().Controller().Settled() {
 						t.Fatalf("the node was taken in\n%s", c.dump())
 					}
 				}
@@ -52,7 +52,7 @@ func TestHalfBrokenNodeStaysOut(t *testing.T) {
 					t.Errorf("the status does not say %q", says)
 				}
 				c.net.Impair(n.addr(), "")
-				c.until("it is back", func() bool { return n.Remaining() > 0 && !c.warns("Node "+n.name) })
+				c.until("it is back", func() bool { return n.LeaseRemaining() > 0 && !c.warns("Node "+n.name) })
 			})
 		})
 	}
@@ -115,7 +115,7 @@ func TestConfirmedNodeComesBack(t *testing.T) {
 		}
 		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 && c.settled() })
 		n.daemon(nil)
-		c.until("it is back", func() bool { return n.Remaining() > 0 && !command.RecordOf(c.dc().CIB(), n.name).Gone() })
+		c.until("it is back", func() bool { return n.LeaseRemaining() > 0 && !command.RecordOf(c.dc().CIB(), n.name).Gone() })
 		c.neverTwice()
 	})
 }

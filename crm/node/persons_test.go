@@ -13,7 +13,9 @@ import (
 func TestHistoryNamesPersons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1)
-		c.until("settled", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
+		c.until("settled", func() bool {
+			return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 && c.settled()
+		})
 		b := c.nodes["b"]
 		otto := api.WithPeer(t.Context(), api.Peer{User: "otto"})
 		reported := func(text string) {

@@ -57,8 +57,8 @@ func (p *probation) set(node string, a attempt) {
 	p.attempts[node] = a
 }
 
-// refuseThird returns an error if an entrant would end the pair without being able to vote.
-func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
+// refuseUnfitThirdNode returns an error if an entrant would end the pair without being able to vote.
+func (h *host) refuseUnfitThirdNode(ctx context.Context, e cluster.Entrant) error {
 	servers := store.Principals(h.store.Servers())
 	member := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == e.Name })
 	if member || len(servers) != pairSize || h.voters.want <= pairSize {
@@ -84,8 +84,8 @@ func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
 	return nil
 }
 
-// keepPair removes new servers that make no progress towards the third vote, so that the cluster is a pair again.
-func (h *host) keepPair(ctx context.Context, heard map[string]beatInfo) {
+// evictStalledJoiners removes new servers that make no progress towards the third vote, so that the cluster is a pair again.
+func (h *host) evictStalledJoiners(ctx context.Context, heard map[string]beatInfo) {
 	servers := store.Principals(h.store.Servers())
 	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.voters.want > pairSize
 	for _, s := range servers {

@@ -40,7 +40,7 @@ type problemMonitor struct {
 	cib     func() *cib.CIB
 	mode    func() pair.Mode
 
-	view      *overview
+	overview  *overview
 	history   *history
 	notifier  *alerts.Dispatcher // nil without alerts
 	peers     caller
@@ -49,33 +49,33 @@ type problemMonitor struct {
 	forecaster forecaster
 	services   atomic.Pointer[namedServices]
 
-	mu      sync.Mutex          // guards the rest; never held during an evaluation or a request
-	book    problem.Book        // the problems that this node has announced
-	silent  []string            // the voters that did not answer when they were last asked; nil with a DC
-	serving map[string][]string // see health.Facts
-	skew    clockSkew
-	quorate bool // this run of the daemon has had quorum
+	mu        sync.Mutex          // guards the rest; never held during an evaluation or a request
+	book      problem.Book        // the problems that this node has announced
+	silent    []string            // the voters that did not answer when they were last asked; nil with a DC
+	serving   map[string][]string // see health.Facts
+	skew      clockSkew
+	hadQuorum bool // this run of the daemon has had quorum
 }
 
 // Problems implements apiserver.Backend.
 func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
-	_, open := l.current(ctx)
+	_, open := l.forecastAndProblems(ctx)
 	return open, nil
 }
 
-// current returns the plain forecast and the open problems.
-func (l *problemMonitor) current(ctx context.Context) (forecast.Forecast, []problem.Problem) {
+// forecastAndProblems returns the plain forecast and the open problems.
+func (l *problemMonitor) forecastAndProblems(ctx context.Context) (forecast.Forecast, []problem.Problem) {
 	l.noteServing(ctx)
-	j := l.findProblems(l.view.local.shownCIB(l.view.gateway.awaitOwnWrites(ctx)), 0)
-	return j.forecast, l.shown(slices.Concat(j.found, l.localProblems(), l.slow(), l.stillOff(ctx)))
+	j := l.findProblems(l.overview.local.shownCIB(l.overview.gateway.awaitOwnWrites(ctx)), 0)
+	return j.forecast, l.withAnnounced(slices.Concat(j.found, l.localProblems(), l.tooSlow(), l.stillOff(ctx)))
 }
 
 // stillOff finds, after a restart of the whole cluster, the nodes that have not returned. The CIB still has them online.
 func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
-	if time.Since(l.started) > startupGrace || !l.view.local.hasQuorum() || l.store.DC().Apart {
+	if time.Since(l.started) > startupGrace || !l.overview.local.hasQuorum() || l.store.DC().Apart {
 		return nil
 	}
-	unheard := l.view.local.unheard()
+	unheard := l.overview.local.unheard()
 	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(l.cib(), s.Node).Online }
 	for _, node := range l.whoIsSilent(ctx, mayBeOff) {
 		all = append(all, problem.Problem{
@@ -87,13 +87,13 @@ func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
 	return all
 }
 
-// shown merges the problems found here with those that were announced.
-func (l *problemMonitor) shown(found []problem.Problem) []problem.Problem {
+// withAnnounced merges the problems found here with those that were announced.
+func (l *problemMonitor) withAnnounced(found []problem.Problem) []problem.Problem {
 	l.mu.Lock()
 	mine := l.book.Open()
 	l.mu.Unlock()
 	return l.withServices(problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
-		return node != l.name && l.view.local.hasQuorum() && command.RecordOf(l.cib(), node).Online
+		return node != l.name && l.overview.local.hasQuorum() && command.RecordOf(l.cib(), node).Online
 	}))
 }
 
@@ -128,13 +128,13 @@ type evaluation struct {
 func (l *problemMonitor) findProblems(c *cib.CIB, forecastAge time.Duration) (j evaluation) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
-			j.found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
+			j.found = l.machineWarning("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
 		}
 	}()
-	v := l.view
-	f := health.Facts{Node: l.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings, Departed: l.history.events.Departed()}
+	v := l.overview
+	f := health.Facts{Node: l.name, Now: time.Now(), Fencings: v.controllerState.Load().Fencings, Departed: l.history.events.Departed()}
 	l.mu.Lock()
-	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startupGrace
+	f.Silent, f.Starting = l.silent, !l.hadQuorum && time.Since(l.started) < startupGrace
 	f.Serving = l.serving
 	l.mu.Unlock()
 	f.RidingOut = v.permit.RidesOut()
@@ -160,20 +160,20 @@ func (l *problemMonitor) findProblems(c *cib.CIB, forecastAge time.Duration) (j 
 
 // localProblems returns the problems that only this node sees.
 func (l *problemMonitor) localProblems() []problem.Problem {
-	v := l.view
+	v := l.overview
 	all := slices.Concat(v.cfg.Problems(), l.notifier.Undelivered(), l.stayedOff(), l.addressLost(), l.wrongClock(),
 		l.badDisk(),
-		l.fault("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
+		l.machineWarning("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
 	if r := l.mode(); r.Paired {
-		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
+		all = append(all, l.machineWarning(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
 	if l.store.DC().Active { // the peer has the same warnings, so only the DC reports them
-		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.joinChecker.warnings()...)...)
+		all = append(all, l.machineWarning("new node", "A new node cannot join the cluster", v.joinChecker.warnings()...)...)
 	}
 	for _, name := range command.NodeNames(l.cib()) { // nodes that send beats but do not work; only the leader knows of them
 		n := api.NodeStatus{Name: name}
-		if v.heartbeater.describe(&n); n.Trouble != "" {
-			all = append(all, l.fault(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
+		if v.heartbeater.describeTrouble(&n); n.Trouble != "" {
+			all = append(all, l.machineWarning(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
 		}
 	}
 	return all
@@ -186,7 +186,7 @@ func (l *problemMonitor) badDisk() []problem.Problem {
 		return nil
 	}
 	state, mountPoint := l.store.DiskState()
-	found := l.fault("disk", "The disk on node "+l.name+" is "+state, warnings)
+	found := l.machineWarning("disk", "The disk on node "+l.name+" is "+state, warnings)
 	if p := &found[0]; mountPoint != "" {
 		p.Cause += " Users notice it only if a service writes to " + mountPoint + " too."
 		p.Command = "df -h " + mountPoint
@@ -203,7 +203,7 @@ func (l *problemMonitor) addressLost() []problem.Problem {
 	l.mu.Lock()
 	unanswered := l.silent != nil
 	l.mu.Unlock()
-	r, lost := l.mode(), l.view.cfg.LostAddress
+	r, lost := l.mode(), l.overview.cfg.LostAddress
 	isApart := unanswered || r.Paired && r.Report.Shown() != pair.ShownTogether
 	if !isApart || lost == nil {
 		return nil
@@ -212,21 +212,21 @@ func (l *problemMonitor) addressLost() []problem.Problem {
 	if advice == "" {
 		return nil
 	}
-	return l.fault("address", "Node "+l.name+" does not have its cluster address", advice)
+	return l.machineWarning("address", "Node "+l.name+" does not have its cluster address", advice)
 }
 
-// slow is the problem of a machine that cannot keep its timing.
-func (l *problemMonitor) slow() []problem.Problem {
-	v := l.view
+// tooSlow is the problem of a machine that cannot keep its timing.
+func (l *problemMonitor) tooSlow() []problem.Problem {
+	v := l.overview
 	worst := v.measured()
 	if !lease.Endangered(l.timing, worst, v.heartbeater.meter.usual()) {
 		return nil
 	}
-	return l.fault("timing", "Node "+l.name+" is too slow for the cluster's timing", lease.TooSlow(l.timing, worst))
+	return l.machineWarning("timing", "Node "+l.name+" is too slow for the cluster's timing", lease.TooSlow(l.timing, worst))
 }
 
-// fault returns one warning about this machine with the sentences as its cause, or nil if there are none.
-func (l *problemMonitor) fault(subject, summary string, sentences ...string) []problem.Problem {
+// machineWarning returns one warning about this machine with the sentences as its cause, or nil if there are none.
+func (l *problemMonitor) machineWarning(subject, summary string, sentences ...string) []problem.Problem {
 	if len(sentences) == 0 {
 		return nil
 	}

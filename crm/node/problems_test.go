@@ -42,7 +42,7 @@ func TestCutOffNodeReportsByItself(t *testing.T) {
 		if got := c.heard(n.name, "pager"); !slices.Equal(got, []string{opened}) || !slices.Equal(n.problems(t), []string{id}) {
 			t.Errorf("it has told %q, and lists %q", got, n.problems(t))
 		}
-		if last := command.RecordOf(n.Shown(), n.name).History("r1").Last(); !last.Stopped() {
+		if last := command.RecordOf(n.ShownCIB(), n.name).History("r1").Last(); !last.Stopped() {
 			t.Errorf("it shows r1 after %s", last.Action())
 		}
 		if story := strings.Join(n.story(t), "\n"); !strings.Contains(story, "do not answer. "+n.name+" has stopped everything") {
@@ -214,7 +214,7 @@ func TestNodeThatStaysOffIsAProblemAtOnce(t *testing.T) {
 		a := c.nodes["a"]
 		a.start(nil)
 		c.nodes["c"].start(nil)
-		c.until("a has quorum", func() bool { return a.Remaining() > 0 })
+		c.until("a has quorum", func() bool { return a.LeaseRemaining() > 0 })
 		if !command.RecordOf(a.CIB(), off.name).Online {
 			t.Fatal("the ride-out is over already")
 		}

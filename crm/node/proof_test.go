@@ -61,7 +61,7 @@ func TestDataWaitsForConfirmation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, "stonith-enabled", "false", "unfenced-takeover", "confirm")
 		a, active, idle := c.nodes["a"], c.nodes["b"], c.nodes["c"]
-		allIn := func() bool { return c.settled() && active.Remaining() > 0 && idle.Remaining() > 0 }
+		allIn := func() bool { return c.settled() && active.LeaseRemaining() > 0 && idle.LeaseRemaining() > 0 }
 		c.until("all are in", allIn)
 		c.addOn(active, "db", "Slow")
 		c.runsOn("db", active.name)

@@ -23,7 +23,7 @@ func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, fo
 	l.mu.Lock()
 	announced := l.book.AwaitsRepair()
 	l.mu.Unlock()
-	if !announced || l.view.cfg.Assess == nil {
+	if !announced || l.overview.cfg.Assess == nil {
 		return nil
 	}
 	now := time.Now()
@@ -40,7 +40,7 @@ func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, fo
 	if len(started) == 0 {
 		return nil
 	}
-	for _, v := range l.view.cfg.Assess(ctx, forecast.Forecast{}, nil).Conditions {
+	for _, v := range l.overview.cfg.Assess(ctx, forecast.Forecast{}, nil).Conditions {
 		_, awaited := started[v.Service]
 		if awaited && (v.Serving.Status == forecast.ConditionUnknown || v.Serving.Status == forecast.ConditionFalse) {
 			all = append(all, problem.Problem{Kind: problem.Unanswered, Subject: v.Service, Severity: problem.Critical, Services: []string{v.Service}})

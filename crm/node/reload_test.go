@@ -14,7 +14,7 @@ func TestReloadFromEveryNode(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		holder := c.holder("r1")
 		for _, n := range c.nodes {
-			c.until(n.name+" has a lease", func() bool { return n.Remaining() > 0 && c.settled() })
+			c.until(n.name+" has a lease", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
 		}
 		expect := func(from *testNode, rsc, node string, want int) {
 			t.Helper()

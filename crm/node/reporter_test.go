@@ -45,11 +45,11 @@ func TestFailure(t *testing.T) {
 		{"cancelled", cib.Empty(), resources.Op{Action: "start"}, key(0), resources.Result{Status: resources.StatusCancelled, Code: 193}, command.NotFailed},
 		{"stop by policy", cib.Empty(), resources.Op{Action: "stop"}, "", done(0), command.NotFailed},
 	} {
-		if got := failure(c.cib, executor.Report{Op: c.op, Key: c.key, Result: c.res}); got != c.want {
+		if got := failureEffect(c.cib, executor.Report{Op: c.op, Key: c.key, Result: c.res}); got != c.want {
 			t.Errorf("%s: %q, want %q", c.what, got, c.want)
 		}
 	}
-	if got := failure(cib.Empty(), executor.Report{Op: resources.Op{Action: "start"}, Key: key(0), Result: done(1), Interrupted: true}); got != command.HistoryOnly {
+	if got := failureEffect(cib.Empty(), executor.Report{Op: resources.Op{Action: "start"}, Key: key(0), Result: done(1), Interrupted: true}); got != command.HistoryOnly {
 		t.Errorf("a start that a restart of the daemon cut short: %q, want %q", got, command.HistoryOnly)
 	}
 }
@@ -75,7 +75,7 @@ func TestOwnKey(t *testing.T) {
 		{Op: resources.Op{Action: "monitor"}, Result: resources.Result{Code: resources.NotRunning}},
 		{Op: resources.Op{Action: "monitor"}, Result: resources.Result{Code: resources.OK}},
 	} {
-		k, err := transition.ParseKey(ownKey(r))
+		k, err := transition.ParseKey(keyWithoutOrder(r))
 		if err != nil || k.TargetRC != r.Result.Code {
 			t.Errorf("%s gave %d: key %+v, %v", r.Op.Action, r.Result.Code, k, err)
 		}

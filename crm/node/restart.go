@@ -87,7 +87,7 @@ func (d *departure) Stay() {
 
 // askFor sets the restart grant that the beats ask for.
 func (d *departure) askFor(pause time.Duration) {
-	if d.restart.Swap(int64(pause)) != int64(pause) {
+	if d.restartPause.Swap(int64(pause)) != int64(pause) {
 		wake.Nudge(d.beatNow)
 	}
 }

@@ -21,7 +21,7 @@ func TestAllNodesRestartAtOnce(t *testing.T) {
 			return len(c.world.where("r1")) == 1 && len(c.world.where("r2")) == 1 && len(c.world.where("r3")) == 1 && c.settled()
 		})
 		c.until("all hold leases", func() bool {
-			return !slices.ContainsFunc([]string{"a", "b", "c"}, func(n string) bool { return c.nodes[n].Remaining() <= 0 })
+			return !slices.ContainsFunc([]string{"a", "b", "c"}, func(n string) bool { return c.nodes[n].LeaseRemaining() <= 0 })
 		})
 		time.Sleep(5 * time.Second) // their votes and records settle
 		calls := len(c.world.calls)
@@ -62,7 +62,9 @@ func TestAllNodesRestartAtOnce(t *testing.T) {
 func TestNoRestartWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
-		c.until("all hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
+		c.until("all hold leases", func() bool {
+			return c.nodes["b"].LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 && c.settled()
+		})
 		time.Sleep(5 * time.Second)
 		c.nodes["c"].powerOff()
 		time.Sleep(5 * time.Second)
@@ -79,7 +81,7 @@ func TestNoRestartWithoutQuorum(t *testing.T) {
 		if why := follower.RestartBlocker(); !strings.HasSuffix(why, "offline: c") {
 			t.Errorf("it waits because %q", why)
 		}
-		if follower.Remaining() <= 0 {
+		if follower.LeaseRemaining() <= 0 {
 			t.Error("the node lost its lease while it waited")
 		}
 		c.nodes["c"].start(nil)
@@ -138,7 +140,7 @@ func TestRestartGrantIsKeptUntilTheGuardHasTheShorterLease(t *testing.T) {
 		made := make(chan struct{})
 		n.flushGuard = func(context.Context) {
 			<-made
-			flushed = append(flushed, n.Remaining())
+			flushed = append(flushed, n.LeaseRemaining())
 			time.Sleep(halfSecond().Beat * 2)
 			if !restarting() {
 				t.Error("the grant was given back while the kernel was being told")

@@ -21,7 +21,7 @@ func withRideOut(t *testing.T, fencing bool) (*testCluster, *testNode) {
 	c := grow(t, 3, 0, "ride-out", rideOut.String(), "stonith-enabled", fmt.Sprint(fencing))
 	c.world.saysOn.Store(true)
 	n := c.nodes["b"]
-	c.until("all are in", func() bool { return c.settled() && n.Remaining() > 0 && c.nodes["c"].Remaining() > 0 })
+	c.until("all are in", func() bool { return c.settled() && n.LeaseRemaining() > 0 && c.nodes["c"].LeaseRemaining() > 0 })
 	for id, agent := range map[string]string{"db": "Slow", "vip": "IPaddr2"} {
 		c.addOn(n, id, agent)
 		c.runsOn(id, n.name)
@@ -202,7 +202,7 @@ func TestRightWaitsForTheQuickStops(t *testing.T) {
 	withAndWithoutFencing(t, "slow", func(t *testing.T, c *testCluster, n *testNode) {
 		c.world.change(func() { c.world.slow = 2 * rideOut })
 		c.cutFor(time.Second, n)
-		c.until("the right is back", func() bool { return n.Remaining() > 0 })
+		c.until("the right is back", func() bool { return n.LeaseRemaining() > 0 })
 		if c.world.count("stop vip "+n.name) == 0 {
 			t.Error("the guard is open, and the address is still there")
 		}

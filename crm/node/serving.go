@@ -41,10 +41,10 @@ func (s localView) takeServing(*http.Request, struct{}) (int, any) { return http
 // noteServing asks the auxiliaries, and a peer that still answers, what they run. It does so only while the CIB is outdated.
 func (l *problemMonitor) noteServing(ctx context.Context) {
 	var nodes []string
-	if l.store.DC().Apart || l.view.local.pairWithoutDC() != nil {
-		nodes = slices.Clone(l.view.local.auxiliaries())
+	if l.store.DC().Apart || l.overview.local.pairWithoutDC() != nil {
+		nodes = slices.Clone(l.overview.local.auxiliaries())
 	}
-	if r := l.mode(); r.Waits && l.view.liveness.answered(r.Report.Peer) {
+	if r := l.mode(); r.Waits && l.overview.liveness.answered(r.Report.Peer) {
 		nodes = append(nodes, r.Report.Peer)
 	}
 	var serving map[string][]string
@@ -67,7 +67,7 @@ func (l *problemMonitor) askServing(ctx context.Context, nodes []string) map[str
 		wait.Go(func() {
 			var ids []string
 			if node == l.name {
-				ids = l.view.local.serving()
+				ids = l.overview.local.serving()
 			} else if err := l.peers.call(ctx, node, pathServing, struct{}{}, &ids); err != nil {
 				return
 			}

@@ -115,7 +115,7 @@ func TestNodeThatHearsNobody(t *testing.T) {
 					n.start(nil)
 				}
 				c.net.HealAll()
-				c.until("it is a member again", func() bool { return c.settled() && n.Remaining() > 0 })
+				c.until("it is a member again", func() bool { return c.settled() && n.LeaseRemaining() > 0 })
 				c.neverTwice()
 			})
 		})

@@ -38,7 +38,7 @@ func (c *testCluster) keepsLeases(span time.Duration) {
 	c.t.Helper()
 	for began := time.Now(); time.Since(began) < span; time.Sleep(5 * time.Millisecond) {
 		for name, n := range c.nodes {
-			if n.Remaining() == 0 {
+			if n.LeaseRemaining() == 0 {
 				c.t.Fatalf("%s has no lease after %v", name, time.Since(began))
 			}
 		}
@@ -110,7 +110,7 @@ func TestResourceLeavesANodeThatIsGivenUp(t *testing.T) {
 				time.Sleep(time.Second)
 				c.stallDisks("a")
 				c.keepsLeases(maxWait)
-				waited := c.until("the lease ends", func() bool { return a.Remaining() == 0 })
+				waited := c.until("the lease ends", func() bool { return a.LeaseRemaining() == 0 })
 				waited += c.until("r1 runs elsewhere", func() bool {
 					return slices.ContainsFunc(c.world.where("r1"), func(node string) bool { return node != "a" })
 				})

@@ -52,8 +52,8 @@ func (s *samples) quantile(q float64) time.Duration {
 // sampleInterval is how often this process measures how late it wakes up. Each time costs as much as a beat.
 const sampleInterval = time.Second
 
-// woke notes that a timer, which should fire after period, fired after gap.
-func (m *meter) woke(gap, period time.Duration) {
+// noteWakeUp notes that a timer, which should fire after period, fired after gap.
+func (m *meter) noteWakeUp(gap, period time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lag.add(max(0, gap-period))
@@ -61,8 +61,8 @@ func (m *meter) woke(gap, period time.Duration) {
 	m.pause = 0
 }
 
-// beat records that a beat was sent, and how late it was. every is the intended interval between beats.
-func (m *meter) beat(seq uint64, now, every time.Duration) {
+// noteBeat records that a beat was sent, and how late it was. every is the intended interval between beats.
+func (m *meter) noteBeat(seq uint64, now, every time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.sent == nil || len(m.sent) > 64 {
@@ -75,7 +75,7 @@ func (m *meter) beat(seq uint64, now, every time.Duration) {
 	m.last = now
 }
 
-func (m *meter) granted(seq uint64, now time.Duration) {
+func (m *meter) noteGrant(seq uint64, now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if at, ok := m.sent[seq]; ok {

@@ -18,7 +18,7 @@ func TestPauseBetweenSamples(t *testing.T) {
 		if got := lease.Smallest(n.api.measured()); got != lease.MinDetectWithin {
 			t.Errorf("smallest detect-within %v without a pause", got)
 		}
-		n.heartbeater.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
+		n.heartbeater.meter.noteBeat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
 		time.Sleep(sampleInterval)
 		synctest.Wait() // the look may be due at this very instant
 		if timing, _ := lease.Derive(lease.Smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {

@@ -89,7 +89,7 @@ func TestUnmanagedOutlastsTheLease(t *testing.T) {
 				}
 				stays("back")
 				c.dc().change(t, ways[s.way]("true", "false")...)
-				c.until("stop is granted", func() bool { return n.permit.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
+				c.until("stop is granted", func() bool { return n.permit.Policy() == lease.PolicyStop && n.LeaseRemaining() > 0 && c.settled() })
 				c.world.change(func() { // a fence device may start elsewhere without a proof
 					c.world.twice = slices.DeleteFunc(c.world.twice, func(call string) bool { return strings.HasPrefix(call, "start power") })
 				})

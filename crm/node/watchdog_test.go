@@ -72,7 +72,7 @@ func TestWatchdogFencesTheLiving(t *testing.T) {
 		c := growDogs(t, 5*time.Second)
 		n := c.holder("r1")
 		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
-		go n.starve(func() bool { return n.Remaining() > 0 || len(n.Executor().Active()) == 0 })
+		go n.starve(func() bool { return n.LeaseRemaining() > 0 || len(n.Executor().Active()) == 0 })
 		if _, err := (c.dc().Node.backend()).Fence(t.Context(), api.FenceRequest{Target: n.name, Action: "reboot"}); err != nil {
 			t.Fatal(err)
 		}
@@ -109,8 +109,8 @@ func TestNoLeaseIsWithheldWithoutAWatchdog(t *testing.T) {
 		c.planning.Store(int64(3 * time.Second))
 		c.set("stonith-watchdog-timeout", "0")
 		time.Sleep(100 * time.Millisecond)
-		if _, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: n.name}); err == nil || n.Remaining() == 0 {
-			t.Errorf("error %v, and %s has a lease for %v; want both", err, n.name, n.Remaining())
+		if _, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: n.name}); err == nil || n.LeaseRemaining() == 0 {
+			t.Errorf("error %v, and %s has a lease for %v; want both", err, n.name, n.LeaseRemaining())
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestWatchdogByHand(t *testing.T) {
 		n.kill()
 		n.watchdog = 0
 		n.daemon(nil)
-		c.until("have-watchdog is corrected", func() bool { return c.dc() != nil && !c.haveWatchdog() && n.Remaining() > 0 && c.settled() })
+		c.until("have-watchdog is corrected", func() bool { return c.dc() != nil && !c.haveWatchdog() && n.LeaseRemaining() > 0 && c.settled() })
 		if w := c.world.where("r1"); len(w) != 1 || w[0] != n.name {
 			t.Fatalf("r1 runs on %v", w)
 		}

@@ -54,8 +54,8 @@ func New(cfg Config) (*Node, error) {
 	n.store = st
 	n.started = time.Now()
 	kept, sameBoot := leaseholder.Saved{}, false
-	if cfg.Right != nil {
-		kept, sameBoot = cfg.Right.Load() // a daemon that was only restarted takes over the rest of the lease
+	if cfg.SavedLease != nil {
+		kept, sameBoot = cfg.SavedLease.Load() // a daemon that was only restarted takes over the rest of the lease
 	}
 	outlived, err := pairloop.Outlived(st)
 	if err != nil {
@@ -83,8 +83,8 @@ func New(cfg Config) (*Node, error) {
 // setDefaults fills in optional fields, so that the parts need not ask whether they are set.
 func (c *Config) setDefaults() {
 	c.Voters = cmp.Or(c.Voters, store.DefaultVoters)
-	if c.Alarm == nil {
-		c.Alarm = leaseholder.NewTimerAlarm()
+	if c.BeatAlarm == nil {
+		c.BeatAlarm = leaseholder.NewTimerAlarm()
 	}
 	if c.FlushGuard == nil {
 		c.FlushGuard = func(context.Context) {}
@@ -151,7 +151,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		exec: n.exec}
 	n.departure = &departure{name: n.name, started: n.started, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 		voters: voters, vote: n.pairLoop, gateway: n.gateway, exec: n.exec, permit: n.permit, heard: heard,
-		strays: strays, beatNow: beatNow, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
+		strays: strays, beatNow: beatNow, stopDaemon: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
 	deferredEvents := wake.NewQueue[command.Told]()
 	bound := &giveUpBound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
 		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
@@ -159,7 +159,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, fabric: cfg.Fabric,
 		awaitExecutor: n.exec.Loaded, computeGiveUp: bound.giveUp, runsOnlyUnmanaged: func() bool { return unmanaged.runsOnlyUnmanaged(n.exec.Active()) },
 		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
-		post: post, cibChanged: changed.Ring, heard: heard, beatAlarm: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
+		post: post, cibChanged: changed.Ring, heard: heard, beatAlarm: cfg.BeatAlarm, beatNow: beatNow, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,
 		timeout: cfg.Watchdog, allow: cfg.AllowWatchdog, gateway: n.gateway}
 	n.intake = &intake{name: n.name, incarnation: n.incarnation, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
@@ -194,11 +194,11 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		documents: &documents{name: n.name, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 			gateway: n.gateway, config: config, local: local, amend: n.pairLoop.Amend},
 		overview: &overview{name: n.name, started: n.started, timing: n.timing, log: n.log, store: n.store, cib: n.cib, known: n.known, mode: n.mode,
-			liveness: n.liveness, cfg: cfg, gateway: n.gateway, permit: n.permit, heartbeater: n.heartbeater, unmanaged: unmanaged, local: local, changed: changed, snapshot: &n.driver.snapshot},
+			liveness: n.liveness, cfg: cfg, gateway: n.gateway, permit: n.permit, heartbeater: n.heartbeater, unmanaged: unmanaged, local: local, changed: changed, controllerState: &n.driver.snapshot},
 		history: history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.api.problemMonitor = &problemMonitor{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
-		view: n.api.overview, history: history, notifier: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
+		overview: n.api.overview, history: history, notifier: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
 	if n.alerts != nil {
 		n.alerts.Peers = alertPeers{n.name, n.store.Servers, fences.peers}
 	}

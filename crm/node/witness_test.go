@@ -89,7 +89,7 @@ func TestDeadWitnessBlocksNothing(t *testing.T) {
 			}
 			release()
 			w.start(nil)
-			c.until("the witness is back", func() bool { return w.Remaining() > 0 && c.settled() })
+			c.until("the witness is back", func() bool { return w.LeaseRemaining() > 0 && c.settled() })
 		})
 	}
 }

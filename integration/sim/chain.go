@@ -174,7 +174,7 @@ func (ch *chain) checkRunning() error {
 		if d == nil || ch.dc() == nil || ch.paired() && !ch.together() {
 			return errors.New("the cluster is not whole")
 		}
-		if err := running.Matches(d.Shown(), time.Now()); err != nil {
+		if err := running.Matches(d.ShownCIB(), time.Now()); err != nil {
 			return fmt.Errorf("on %s: %w", m.name, err)
 		}
 	}

@@ -50,7 +50,7 @@ func (c *cluster) watch(ctx context.Context) {
 			if !d.shared(func() { snap = st.Snapshot() }) {
 				continue
 			}
-			if d.Remaining() > 0 {
+			if d.LeaseRemaining() > 0 {
 				delete(alone, d)
 			} else if a, ok := alone[d]; !ok || a.index != snap.Index {
 				alone[d] = a.after(snap.Index, stops(d.CIB(), n))
@@ -145,7 +145,7 @@ func (c *cluster) atRest() bool {
 	d := dc.up()
 	for _, n := range c.members() {
 		up := c.machines[n].responsive()
-		if d == nil || up == nil || up.Remaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
+		if d == nil || up == nil || up.LeaseRemaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
 			return false
 		}
 	}

@@ -321,7 +321,7 @@ func (c *cluster) describe() string {
 		if r, paired := d.Pair(); paired {
 			fmt.Fprintf(&b, "\n  %s: %v, %+v", n, r.State, r.Facts)
 		}
-		fmt.Fprintf(&b, "\n  %s: %s term %d, DC %v, index %d, lease %v, controller %v, in flight %v, waits for %v", n, st.State, st.Term, dc.Active, st.Applied, d.Remaining(), ctl.State, ctl.Pending(), ctl.Waiting)
+		fmt.Fprintf(&b, "\n  %s: %s term %d, DC %v, index %d, lease %v, controller %v, in flight %v, waits for %v", n, st.State, st.Term, dc.Active, st.Applied, d.LeaseRemaining(), ctl.State, ctl.Pending(), ctl.Waiting)
 	}
 	for _, s := range c.services {
 		fmt.Fprintf(&b, "\n  %s on %v", s.id, c.world.where(s.id))

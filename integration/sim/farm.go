@@ -149,7 +149,7 @@ func pairPartsUnderDirector(c *cluster, ctx context.Context) {
 	c.part(a, []*machine{c.peer(a)})
 	time.Sleep(c.rideOut + 10*time.Second)
 	d := c.machines[c.auxiliaries[0]].responsive()
-	if d != nil && c.dc() == nil && d.Shown().Root().Get("dc-uuid") != "" {
+	if d != nil && c.dc() == nil && d.ShownCIB().Root().Get("dc-uuid") != "" {
 		c.fail("%s shows a DC while the two are apart", c.auxiliaries[0])
 	}
 	c.heal(ctx)

@@ -209,7 +209,7 @@ func (c *cluster) undisturbed(despite string, do func()) {
 		case <-time.After(5 * time.Millisecond):
 		}
 		for _, n := range c.names() {
-			if d := c.machines[n].up(); !c.failed() && (d == nil || d.Remaining() == 0) {
+			if d := c.machines[n].up(); !c.failed() && (d == nil || d.LeaseRemaining() == 0) {
 				c.fail("%s, and %s has lost its lease", despite, n)
 			}
 		}

@@ -271,7 +271,7 @@ func backWhileStopping(c *cluster, ctx context.Context) {
 	c.world.setAgents(agentFaults{stops: 1500 * time.Millisecond})
 	resume := c.net.Suspend(active.addr())
 	d := active.up()
-	c.until(worksWithin, func() bool { return d.UntilDue() == 0 })
+	c.until(worksWithin, func() bool { return d.UntilPolicyDue() == 0 })
 	resume()
 	c.settle(ctx)
 }

@@ -43,7 +43,7 @@ func (c *cluster) lateOrder(ctx context.Context) bool {
 	c.ban(ctx, ".", late.name)
 	time.Sleep(time.Duration(100+c.rng.IntN(200)) * time.Millisecond)
 	c.net.HealAll()
-	c.until(3*time.Second, func() bool { d := late.up(); return d == nil || d.Remaining() > 0 })
+	c.until(3*time.Second, func() bool { d := late.up(); return d == nil || d.LeaseRemaining() > 0 })
 	arrive()
 	time.Sleep(100 * time.Millisecond)
 	return true

@@ -52,7 +52,7 @@ func TestOneLinkOfTwoCostsNoLease(t *testing.T) {
 			hold := func(d time.Duration) {
 				t.Helper()
 				if c.until(d, func() bool {
-					return slices.ContainsFunc(c.names(), func(n string) bool { return c.machines[n].up().Remaining() <= 0 })
+					return slices.ContainsFunc(c.names(), func(n string) bool { return c.machines[n].up().LeaseRemaining() <= 0 })
 				}) {
 					t.Fatalf("seed %d: a lease has ended: %s\n%s", seed, c.describe(), c.trace)
 				}

@@ -200,7 +200,7 @@ func (m *machine) depute(d *daemon) (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	dead, ended := new(atomic.Bool), make(chan error, 1)
 	c := d.config
-	c.Ending = nil
+	c.LeaseEndAlarm = nil
 	c.Lookup = func(resources.AgentID) (resources.Agent, error) { return agent{m.c.world, m, dead}, nil }
 	go func() { ended <- node.RunDeputy(ctx, c) }()
 	return func() { dead.Store(true); cancel(); <-ended }
@@ -260,12 +260,12 @@ func (m *machine) start(first *cib.CIB) {
 		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: c.planner(),
 		Log:   slog.New(&listener{m: m}),
 		Store: sc, Witness: m.witness.Load(),
-		Alarm: alarm{leaseholder.NewTimerAlarm(), m, ctx}, Ending: alarm{leaseholder.NewTimerAlarm(), m, ctx},
+		BeatAlarm: alarm{leaseholder.NewTimerAlarm(), m, ctx}, LeaseEndAlarm: alarm{leaseholder.NewTimerAlarm(), m, ctx},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
 		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address || kind(a.Type) == server },
 		Fencer:   fencer{m, time.Now(), m.nextTiming().DetectWithin}, Guard: m.guard, Wire: wire{m},
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
-		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
+		State:   &m.run.state, SavedLease: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
 		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause); dismissed.Store(true) },
 	}
 	if c.equip != nil {
