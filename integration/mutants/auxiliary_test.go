@@ -15,7 +15,7 @@ var auxiliaryMutants = []mutant{
 	{name: "A2 a bound voter prolongs", test: farmStory("cut_for_good"),
 		edits: []edit{{"crm/consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&"}}},
 	{name: "A2 a booted machine prolongs", test: farmStory("an_old_log"),
-		edits: []edit{{"crm/control/pair/mode.go", "d.Actions.Arm || s.Sole()", "true"}}},
+		edits: []edit{{"crm/control/pair/mode.go", "d.Actions.Arm || state.Sole()", "true"}}},
 	{name: "A3 a gap is no news", test: "crm/consensus/lease.TestProlongedLeaseIsWaitedFor",
 		edits: []edit{{"crm/consensus/lease/prolong.go", "n.last, n.restartEnded = now, now", ""}}},
 	{name: "A6 an auxiliary stops by itself", test: unconfirmed,

@@ -1,108 +1,127 @@
 package pair
 
-// This file maps each state of a two-node cluster's machine to the actions that crm/node/pairloop must carry out. It also decides
-// how a meeting ends: the negotiation in which two machines that were cut off resume sharing one raft log.
+// This file maps the state of one machine in a two-node cluster to the actions that crm/node/pairloop must carry out.
+// state.go has the table of states. Two groups of them matter here:
 //
-// A machine is armed once it knows that it has every committed change. Only an armed machine may fence its peer. A dirty one has
-// started or stopped resources on a branch, a private copy of the CIB, so that the shared log does not know it.
+//	Disconnected  raft is cut off from the peer
+//	Apart         disconnected, and scheduling its own resources meanwhile: Waiting, Provisional, Isolated, Yielded
+//
+// A machine is armed once it knows that it has every committed change, so that it could go on alone without losing
+// one. It is dirty while it has started or stopped resources that the shared log does not know of.
 
 // Actions says what must be in effect now. crm/node/pairloop keeps a job running for as long as its field is set.
 type Actions struct {
-	Arm           bool  // record on disk that the machine is armed
-	IgnoreQuorum  bool  // announce no-quorum-policy=ignore: resources keep running without the peer
-	HeldLease     Reach // which resources stop if the daemon dies, and so no longer renews its own lease
-	WithholdLog   bool  // send the peer no log entries yet (rule P12)
-	Survey        bool  // probe the network, to decide on a takeover
-	Precheck      bool  // probe the network in advance, while the peer is in contact
-	Ping          bool  // ping the tie-breakers; see [Ping]
-	Beacon        bool  // broadcast [Decision.Beacon]
-	Fence         bool  // make one attempt to fence the peer; clearing the field cancels it
-	AskPower      bool  // ask the fence devices for the [Power] state
-	Meet          bool  // negotiate the rejoin with the peer
-	CheckRevoked  bool  // test whether the peer has revoked this node's certificate
-	ForgetHistory bool  // delete this machine's resource history from the CIB, so that it is probed and no longer dirty
-	KillGivenUp   bool  // kill the resources that the peer is about to take over, if they still run
-	StopAll       bool  // stop all resources here
-	DiscardLog    bool  // delete this machine's log
+	Arm          bool // record on disk that the machine is armed
+	IgnoreQuorum bool // announce no-quorum-policy=ignore: resources keep running without the peer
+	// HeldLease is the range of resources that run under a lease which the daemon grants itself. If the daemon dies,
+	// they are stopped before the peer takes them over.
+	HeldLease   Reach
+	WithholdLog bool // send the peer no log entries yet
+
+	Survey       bool // probe the network, to decide on a takeover
+	Precheck     bool // probe the network in advance, while the peer is in contact
+	Ping         bool // ping the tie-breakers, third hosts whose answers show that the network works
+	Beacon       bool // broadcast which networks this machine still has; see [Decision.Beacon]
+	CheckRevoked bool // test whether the peer has revoked this node's certificate
+
+	Fence    bool // make one attempt to switch the peer off; clearing the field cancels it
+	AskPower bool // ask the fence devices which machine has power
+	Meet     bool // negotiate the rejoin with the peer
+
+	ForgetHistory bool // delete this machine's resource history, so that its resources are probed again
+	KillGivenUp   bool // kill the resources that the peer is about to take over, if they still run
+	StopAll       bool // stop all resources here
+	DiscardLog    bool // delete this machine's log
 }
 
-// Actions returns the actions of a state. The state must be stable: [State.After] does not change it for these facts.
+// Actions returns the actions of a state, which must be stable: [State.After] does not change it for these facts.
+// AskPower and KillGivenUp depend on timers, so [Machine.Step] adds them.
 func (s State) Actions(f Facts) Actions {
-	outsideTheLog := s.Disconnected() || (s == Newcomer && (f.Dirty || f.RecentlyDirty))
-	aboutToArm := s == Newcomer && f.VoteRole == Voter
-	bootsAlone := s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
-	d := Actions{
-		Arm:           s.shouldBeArmed(f),
-		IgnoreQuorum:  f.Armed || outsideTheLog || aboutToArm || s.isOnlyVoter(),
-		WithholdLog:   s == Listening || (s.isOnlyVoter() && !f.HistoriesCompared),
-		Survey:        s.Apart() || s == Listening || bootsAlone || f.PeerMayBeCountingDown,
-		Ping:          s.needsSoloRideOut(f),
-		Beacon:        f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
-		Precheck:      s == Together,
-		Fence:         s.mayFence(f) && f.FenceNow,
-		Meet:          (s.Apart() || s == Meeting) && f.Contact == InTouch,
-		CheckRevoked:  s != Unpaired && !s.mustStopAll() && f.peerIsAbsent(),
+	return Actions{
+		Arm:          s.shouldBeArmed(f),
+		IgnoreQuorum: s.ignoresQuorum(f),
+		HeldLease:    s.heldLease(f),
+		WithholdLog:  s.withholdsLog(f),
+
+		Survey:       s.Apart() || s == Listening || s.bootsWithoutPeer(f) || f.PeerMayBeCountingDown,
+		Precheck:     s == Together,
+		Ping:         s.needsSoloRideOut(f),
+		Beacon:       s.sendsBeacons(f),
+		CheckRevoked: s != Unpaired && !s.mustStopAll() && f.peerIsAbsent(),
+
+		Fence: s.mayFence(f) && f.FenceNow,
+		Meet:  s.wantsToMeet() && f.Contact == InTouch,
+
 		ForgetHistory: f.Dirty && !s.Disconnected(),
 		StopAll:       s.mustStopAll(),
 		DiscardLog:    s == Overruled && !f.RunsServices && f.peerIsOnlyVoter(),
 	}
-	if s == Together || outsideTheLog {
-		d.HeldLease = f.Takeover
-	}
-	return d
 }
 
-// mayFence reports whether the machine fences when it is its turn.
-func (s State) mayFence(f Facts) bool {
-	return s.Apart() && f.Fencing && f.Armed && !f.cutOff()
-}
-
-// shouldBeArmed reports whether the machine should be armed in this state (rules P2 and P5).
+// shouldBeArmed reports whether the machine is armed in this state. It arms once its vote is committed, because every
+// later commit then needs its disk too (rule P2). It disarms before it lets the peer go on alone (rule P5).
 func (s State) shouldBeArmed(f Facts) bool {
 	switch s {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
 		return false
 	case Alone:
 		return f.Armed || f.LogAllowsArming
-	case Newcomer:
+	case Newcomer: // it may have resigned a moment ago, and the peer may be acting on that
 		peerStays := f.PeerKnowsWeStay && !f.PeerState.Sole()
 		return f.VoteRole == Voter && f.LogAllowsArming && f.Contact == InTouch && peerStays
-	case Meeting:
+	case Meeting: // a peer that is the only voter has commits which this machine lacks
 		return f.Armed && !f.peerIsOnlyVoter()
 	}
 	return f.Armed
 }
 
-// Settlement is what a machine does after one exchange with its returning peer (rule P8).
-type Settlement uint8
-
-const (
-	AskAgain Settlement = iota
-	StopDuplicates
-	StopEverything // and then share the log
-	ShareTheLog
-	StayApart // on a branch, from which it can fence (rule P19)
-)
-
-// Settle decides the next step of a meeting from the exchanged heartbeats. duplicates is true if a resource runs on both.
-func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
-	peer := theirs.stateFor(mine.History)
-	peerIsUndecided := peer.Disconnected() && peer != Meeting
-	switch {
-	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.isOnlyVoter():
-		return StayApart
-	case mine.State.Apart() && peer == Together && duplicates: // the peer was paused, and has yet to notice that we were cut off
-		return StayApart
-	case mine.State != Meeting, peerIsUndecided:
-		return AskAgain
-	case peer == Alone: // the peer has planned as if this machine were off
-		return StopEverything
-	case mine.Stops != NoStops:
-		return AskAgain
-	case !duplicates:
-		return ShareTheLog
-	case peer == Meeting && n.keepsItsCopy(mine, theirs): // wait until the peer has stopped its copies
-		return AskAgain
-	}
-	return StopDuplicates
+// ignoresQuorum reports whether the machine keeps its resources running without the peer. It announces that before it
+// arms, so that the peer never takes its silence for proof that they have stopped (rule P4).
+func (s State) ignoresQuorum(f Facts) bool {
+	aboutToArm := s == Newcomer && f.VoteRole == Voter
+	return f.Armed || aboutToArm || s.isOnlyVoter() || s.runsOutsideSharedLog(f)
 }
+
+// runsOutsideSharedLog reports whether the machine may run resources for which the shared log has granted no lease.
+func (s State) runsOutsideSharedLog(f Facts) bool {
+	if s == Newcomer {
+		return f.Dirty || f.RecentlyDirty
+	}
+	return s.Disconnected()
+}
+
+// heldLease returns what the peer would take over without proof if this daemon died now.
+func (s State) heldLease(f Facts) Reach {
+	if s == Together || s.runsOutsideSharedLog(f) {
+		return f.Takeover
+	}
+	return Nothing
+}
+
+// withholdsLog reports whether the peer must get no entries yet. An only voter may have been restored from a snapshot,
+// so it compares the histories of the two logs before it overwrites the peer's (rule P12).
+func (s State) withholdsLog(f Facts) bool {
+	mayBeOutdated := s.isOnlyVoter() && !f.HistoriesCompared
+	return s == Listening || mayBeOutdated
+}
+
+// bootsWithoutPeer reports whether the machine has booted, has not found its peer, and may take over without proof.
+func (s State) bootsWithoutPeer(f Facts) bool {
+	return s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
+}
+
+// sendsBeacons reports whether the machine offers to take over from a peer that has lost a network (rule P24).
+func (s State) sendsBeacons(f Facts) bool {
+	apartWithNetwork := s.Apart() && s != Isolated
+	couldTakeOver := apartWithNetwork || s.bootsWithoutPeer(f)
+	return couldTakeOver && f.Survey.done()
+}
+
+// mayFence reports whether the machine fences when it is its turn. Only an armed machine does (rule P2). One that
+// reaches no third host does not, because the fault is probably its own (rule P14).
+func (s State) mayFence(f Facts) bool {
+	return s.Apart() && f.Fencing && f.Armed && !f.cutOff()
+}
+
+// wantsToMeet reports whether the machine negotiates a rejoin as soon as it is in touch with the peer.
+func (s State) wantsToMeet() bool { return s.Apart() || s == Meeting }

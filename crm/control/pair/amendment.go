@@ -14,9 +14,10 @@ import (
 	"systole/crm/control/restart"
 )
 
-// This file decides which configuration changes a machine accepts while it is cut off from its peer and works on a branch,
-// its private copy of the CIB. It accepts only amendments: changes that stop, start or unmanage its own resources, or set
-// its own standby. They never let it run more, and they are committed to the shared log before a DC plans again.
+// This file decides which configuration changes a machine accepts while it is cut off from its peer and works on a
+// branch, its private copy of the CIB (the cluster's configuration and status). It accepts only amendments: changes
+// that stop, start or unmanage its own resources, or set its own standby. They never let it run more. When the peer is
+// back, they are committed to the shared log before anything is scheduled.
 
 // ErrNeedsPeer is the error for a change that a machine must not make without its peer.
 var ErrNeedsPeer = errors.New("this change needs both nodes")
@@ -39,11 +40,13 @@ const (
 
 var amendableMeta = []string{targetRole, "is-managed", "maintenance"}
 
+// index returns the position of the amendment of the same attribute, or -1.
 func (all Amendments) index(a Amendment) int {
 	return slices.IndexFunc(all, func(b Amendment) bool { return b.Resource == a.Resource && b.Name == a.Name })
 }
 
-// with returns a copy that includes a. An amendment that restores the log's value cancels the earlier one.
+// with returns a copy that includes a new amendment. An amendment that restores the log's value cancels the earlier
+// one.
 func (all Amendments) with(a Amendment) Amendments {
 	all = slices.Clone(all)
 	i := all.index(a)
@@ -57,18 +60,21 @@ func (all Amendments) with(a Amendment) Amendments {
 	return all
 }
 
-// Amend returns all plus the amendments that turn the CIB before into after. It fails if the change needs the peer.
-func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
-	if isRestart, err := s.checkRestart(before, after, now); isRestart {
-		return all, err
+// Amend returns accepted plus the amendments that turn the CIB before into after. It fails if the change needs the
+// peer. takeover says which resources either machine may start without proof that the other is off.
+func (s Scope) Amend(accepted Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
+	if onlyChangesRestartMarks(before, after) { // a restart needs no amendment, because it ends with the branch
+		return accepted, s.checkRestart(before, after, now)
 	}
-	if !cib.Equal(s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
+	if !s.onlyChangesAmendable(before, after) {
 		return nil, ErrNeedsPeer
 	}
-	was, is := readDependencies(effective.Read(before.Root(), now)), readDependencies(effective.Read(after.Root(), now))
-	for _, taker := range []string{s.Self, s.Peer} {
+	was := readDependencies(effective.Read(before.Root(), now))
+	is := readDependencies(effective.Read(after.Root(), now))
+	for _, taker := range []string{s.Self, s.Peer} { // the two must keep agreeing on what each may take
 		if !maps.Equal(was.movable(takeover, taker), is.movable(takeover, taker)) {
-			return nil, fmt.Errorf("with two-node-takeover=%s, both nodes must know whether this resource is managed", takeover)
+			return nil, fmt.Errorf("with two-node-takeover=%s, both nodes must know whether this resource is managed",
+				takeover)
 		}
 	}
 	changes := s.differences(was.View, is.View)
@@ -76,42 +82,52 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 		return nil, ErrNeedsPeer
 	}
 	// The peer takes over what falls silent here, and cannot know that it was stopped on purpose.
-	own, _ := s.primitives(is.View)
+	own, _ := s.ownPrimitives(is.View)
 	peerMayTake := is.movable(takeover, s.Peer)
 	maps.DeleteFunc(peerMayTake, func(id string, _ bool) bool { return !own[id] })
 	for _, a := range changes {
-		if id, taken := a.stopsAny(is, peerMayTake); taken {
-			return nil, fmt.Errorf("the stop would not last: with two-node-takeover=%s, %s may start %s", takeover, s.Peer, id)
+		if id, stops := a.stopsAny(is, peerMayTake); stops {
+			return nil, fmt.Errorf("the stop would not last: with two-node-takeover=%s, %s may start %s",
+				takeover, s.Peer, id)
 		}
-		if a.Resource != "" && all.index(a) < 0 { // an accepted amendment can always be changed again
-			if err := s.checkEffective(is, a, changes); err != nil {
+		if a.Resource != "" && accepted.index(a) < 0 { // an accepted amendment can always be changed again
+			if err := s.checkInScope(is, a, changes); err != nil {
 				return nil, err
 			}
 		}
-		all = all.with(a)
+		accepted = accepted.with(a)
 	}
-	return all, nil
+	return accepted, nil
 }
 
-// checkRestart reports whether a change only begins or ends a restart, and why that is refused. It needs no amendment, because a
-// restart ends with the branch.
-func (s Scope) checkRestart(before, after *cib.CIB, now time.Time) (isRestart bool, _ error) {
-	had, has := restart.Marks(before.Configuration()), restart.Marks(after.Configuration())
-	was, is := restart.Finished(before.Root()), restart.Finished(after.Root())
-	if slices.Equal(had, has) || !cib.Equal(was.Child("configuration"), is.Child("configuration")) || !cib.Equal(before.Status(), after.Status()) {
-		return false, nil
-	}
-	if ends := !slices.ContainsFunc(has, func(id string) bool { return !slices.Contains(had, id) }); ends {
-		return true, nil
+func (s Scope) onlyChangesAmendable(before, after *cib.CIB) bool {
+	was, is := s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())
+	return cib.Equal(was, is) && cib.Equal(before.Status(), after.Status())
+}
+
+// onlyChangesRestartMarks reports whether a change does nothing but begin or end a "crm resource restart", which marks
+// the resource in the configuration while it is stopped.
+func onlyChangesRestartMarks(before, after *cib.CIB) bool {
+	marksDiffer := !slices.Equal(restart.Marks(before.Configuration()), restart.Marks(after.Configuration()))
+	unmarked := func(c *cib.CIB) *cib.Element { return restart.Finished(c.Root()).Child("configuration") }
+	return marksDiffer && cib.Equal(unmarked(before), unmarked(after)) && cib.Equal(before.Status(), after.Status())
+}
+
+// checkRestart returns an error if a change begins the restart of a resource that this machine may not run.
+func (s Scope) checkRestart(before, after *cib.CIB, now time.Time) error {
+	oldMarks := restart.Marks(before.Configuration())
+	isNew := func(id string) bool { return !slices.Contains(oldMarks, id) }
+	if !slices.ContainsFunc(restart.Marks(after.Configuration()), isNew) { // a restart may always end
+		return nil
 	}
 	marked := readDependencies(effective.Read(after.Root(), now))
 	changes := s.differences(effective.Read(before.Root(), now), marked.View)
 	for _, a := range changes {
-		if err := s.checkEffective(marked, a, changes); err != nil {
-			return true, err
+		if err := s.checkInScope(marked, a, changes); err != nil {
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // stopsAny returns one of some primitives that the amendment stops.
@@ -127,16 +143,17 @@ func (a Amendment) stopsAny(d dependencies, some ids) (id string, stops bool) {
 	return "", false
 }
 
-// checkEffective returns an error if the amended resource is neither this machine's own nor one that it takes over. A
+// checkInScope returns an error if the amended resource is neither this machine's own nor one that it takes over. A
 // member of a group or clone that gets the same amendment always passes.
-func (s Scope) checkEffective(d dependencies, a Amendment, changes Amendments) error {
+func (s Scope) checkInScope(d dependencies, a Amendment, changes Amendments) error {
 	r, _ := d.View.Resource(a.Resource)
-	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool {
+	isAmendedToo := func(outer *model.Resource) bool {
 		return changes.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0
-	}) {
+	}
+	if slices.ContainsFunc(r.Within, isAmendedToo) {
 		return nil
 	}
-	here, promoted := s.primitives(d.View)
+	here, promoted := s.ownPrimitives(d.View)
 	role := "running"
 	if effective.ParseRole(a.Value) == effective.RolePromoted {
 		here = promoted
@@ -175,9 +192,9 @@ func (s Scope) configuredStandby(v *effective.View) string {
 func (s Scope) withoutAmendable(e *cib.Element) *cib.Element {
 	var kept []*cib.Element
 	for _, child := range e.Children() {
-		var names []string
+		var names []string // the amendable attributes of this child
 		switch {
-		case !isPlainSet(child):
+		case !isPlainSet(child): // a set with a rule or a reference is never amended
 		case cib.IsResource(e.Name()) && child.Name() == "meta_attributes":
 			names = amendableMeta
 		case e.Name() == "node" && e.Get("uname") == s.Self && child.Name() == "instance_attributes":
@@ -195,13 +212,14 @@ func (s Scope) withoutAmendable(e *cib.Element) *cib.Element {
 	return e.WithChildren(kept...)
 }
 
-// Resume adds to s.Own the instances that this machine owned before its daemon restarted, so that it may start them again. It
-// adds none that the peer may have taken over, and none unless the machine is armed (has every committed change).
+// Resume adds to s.Own the instances that this machine owned before its daemon restarted, so that it may start them
+// again. It adds none that the peer may have taken over, and none unless the machine is armed (has every committed
+// change).
 func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope {
 	s.Own = maps.Clone(s.Own)
-	for instance, promoted := range earlier {
+	for instance, wasPromoted := range earlier {
 		if r, ok := v.Resource(instance); ok && f.Armed && !f.Takeover.Covers(v, r) {
-			s.Own[instance] = s.Own[instance] || promoted
+			s.Own[instance] = s.Own[instance] || wasPromoted
 		}
 	}
 	return s
@@ -211,7 +229,8 @@ func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope
 func RefuseAttribute(node, name, value string, configured Reach) error {
 	switch {
 	case name == "terminate" && value != "":
-		return fmt.Errorf(`the attribute terminate has no effect while the two nodes are out of contact: to fence %s, run "stonith_admin --reboot %[1]s"`, node)
+		return fmt.Errorf("the attribute terminate has no effect while the two nodes are out of contact: "+
+			`to fence %s, run "stonith_admin --reboot %[1]s"`, node)
 	case name == "maintenance" && configured == Everything:
 		return fmt.Errorf("with two-node-takeover=everything, both nodes must know whether %s is in maintenance", node)
 	}

@@ -11,8 +11,8 @@ import (
 	"systole/crm/control/controller"
 )
 
-// This file reads from the configuration which nodes form a pair, and which are its auxiliaries: nodes without data that
-// get no vote under voting-nodes=data, such as web servers beside two database machines.
+// This file reads from the configuration which nodes form a pair, and which are its auxiliaries: nodes without data
+// that get no vote under voting-nodes=data, such as web servers beside two database machines.
 
 // WatchdogVoters is how many voters it takes to fence by watchdog.
 const WatchdogVoters = 3
@@ -22,25 +22,25 @@ func Auxiliaries(root *cib.Element, now time.Time) []string {
 	return auxiliariesAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
 }
 
-// Dataless returns the nodes that would lose their vote under voting-nodes=data. needed is true if they must keep it,
+// Dataless returns the nodes that would lose their vote under voting-nodes=data. mustVote is true if they must keep it,
 // because no voter would be left, or too few for watchdog fencing.
-func Dataless(root *cib.Element, now time.Time) (names []string, needed bool) {
+func Dataless(root *cib.Element, now time.Time) (names []string, mustVote bool) {
 	return datalessAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
 }
 
 func auxiliariesAmong(nodes []effective.Attributes, o options.Options) []string {
-	names, needed := datalessAmong(nodes, o)
-	if needed || o.VotingNodes() == options.AllNodesVote {
+	names, mustVote := datalessAmong(nodes, o)
+	if mustVote || o.VotingNodes() == options.AllNodesVote {
 		return nil
 	}
 	return names
 }
 
-func datalessAmong(nodes []effective.Attributes, o options.Options) (names []string, needed bool) {
+func datalessAmong(nodes []effective.Attributes, o options.Options) (names []string, mustVote bool) {
 	voters := 0
 	for _, n := range nodes {
 		switch {
-		case n["#kind"] != "cluster":
+		case n["#kind"] != "cluster": // a remote or guest node is no raft server
 		case controller.WantsFencing(n), cib.True(n["witness"]):
 			voters++
 		default:
@@ -59,7 +59,8 @@ func withoutAuxiliaries(nodes []effective.Attributes, o options.Options) []effec
 	if len(nodes)-len(auxiliaries) < 2 { // one of them may still be the peer
 		return nodes
 	}
-	return slices.DeleteFunc(slices.Clone(nodes), func(n effective.Attributes) bool { return slices.Contains(auxiliaries, n[nodeName]) })
+	isAuxiliary := func(n effective.Attributes) bool { return slices.Contains(auxiliaries, n[nodeName]) }
+	return slices.DeleteFunc(slices.Clone(nodes), isAuxiliary)
 }
 
 // Machines returns the two members that are left without the auxiliaries; nil if there are more or fewer.
@@ -72,7 +73,8 @@ func Machines(members, auxiliaries []string) []string {
 	return rest
 }
 
-// MachinesIn returns the two nodes of a configuration's pair, or nil. It is for tools; daemons use raft's list of voters.
+// MachinesIn returns the two nodes of a configuration's pair, or nil. It is for tools; daemons use raft's list of
+// voters.
 func MachinesIn(root *cib.Element, now time.Time) []string {
 	doc, err := cib.FromRoot(root)
 	if err != nil {

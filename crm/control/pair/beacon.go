@@ -13,8 +13,8 @@ import (
 // This file encodes beacons: Ethernet broadcasts by which two machines that have lost their cluster link report
 // which networks they still have (rule P24). Other releases read them, so fields may only be appended.
 
-// AddressSet is a bit set of virtual IPs, indexed by their position in the configuration. Addresses beyond the 64th share bits.
-// At worst, that misjudges which of two machines with network faults has the better networks.
+// AddressSet is a bit set of virtual IPs, indexed by their position in the configuration. Addresses beyond the 64th
+// share bits. At worst, that misjudges which of two machines with network faults has the better networks.
 type AddressSet uint64
 
 // With returns the set with the address at that position added.
@@ -26,7 +26,8 @@ type Beacon struct {
 	Lacks, Holds AddressSet // the addresses whose network the sender has lost, and those that it runs
 }
 
-// betterThan reports whether the networks that the sender has lost are a strict subset of lacks, the receiver's lost ones.
+// betterThan reports whether the networks that the sender has lost are a strict subset of lacks, the receiver's lost
+// ones.
 func (b Beacon) betterThan(lacks AddressSet) bool { return b.Lacks&^lacks == 0 && b.Lacks != lacks }
 
 // SenderID distinguishes one machine's beacons from those of other pairs, or of another list of addresses.

@@ -1,15 +1,14 @@
 package pair
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 )
 
-// This file decides whether an ARP or neighbour-discovery answer for a virtual IP may come from the peer. If so, the peer
-// may be alive, and a takeover without proof is blocked (rule P7). Routers with proxy ARP answer too, so the machines learn
-// each other's MAC addresses, and those of the proxies, while they are together.
+// This file decides whether an ARP or neighbour-discovery answer for a virtual IP may come from the peer. If so, the
+// peer may be alive, and a takeover without proof is blocked (rule P7). Routers with proxy ARP answer too, so the
+// machines learn each other's MAC addresses, and those of the proxies, while they are together.
 
 // Responder is a MAC address that was given as the answer for a virtual IP.
 type Responder struct {
@@ -19,34 +18,36 @@ type Responder struct {
 
 // Probe is the result of asking the network who has one virtual IP.
 type Probe struct {
-	ID, IP string // the resource's id, and its address
-	// Here: it runs on this machine. Peers: it runs on the peer. Unchecked: it has duplicate_check=off.
-	RunsHere, RunsOnPeer, DuplicateCheckOff bool
-	// Used: either machine has run it since contact was lost. InBeacon: the peer's broadcasts say that the peer runs it.
-	Used, InBeacon bool
-	Asked          bool // false if the request could not be sent
-	Responders     []Responder
-	AnswersPing    bool // the address has answered a ping; see [Segment.NeedsPing]
+	ID, IP            string // the resource's id, and its address
+	RunsHere          bool
+	RunsOnPeer        bool // according to the cluster's last known status
+	DuplicateCheckOff bool // the resource has duplicate_check=off, because other hosts may answer for it
+	Used              bool // either machine has run it since contact was lost
+	InBeacon          bool // the peer's broadcasts say that the peer runs it
+	Asked             bool // false if the request could not be sent
+	Responders        []Responder
+	AnswersPing       bool // see [Segment.NeedsPing]
 }
 
 // NetInfo is what a machine sends its peer about its own network setup while the two are together.
 type NetInfo struct {
-	// MACs are those of all its devices, Holds the virtual IPs that it has started.
-	MACs    []string `json:"macs"`
-	Holds   []string `json:"holds"`
+	MACs    []string `json:"macs"`    // of all its devices
+	Holds   []string `json:"holds"`   // the virtual IPs that it has started
 	Proxied []string `json:"proxied"` // the virtual IPs for which it has seen a proxy answer
 	// Spares has its own address on the network of some virtual IPs, for a further link.
-	Spares      map[string]string `json:"spares,omitempty"`
-	WantsBeacon bool              `json:"wants_beacon,omitempty"` // asks for a test beacon on the networks without a cluster link
+	Spares map[string]string `json:"spares,omitempty"`
+	// WantsBeacon asks for a test beacon, an Ethernet broadcast, on the networks without a cluster link.
+	WantsBeacon bool `json:"wants_beacon,omitempty"`
 }
 
-// Segment is what a machine has learned about the hosts on its network. It is saved on disk, and never changed in place.
+// Segment is what a machine has learned about the hosts on its network. It is saved on disk, and never changed in
+// place.
 type Segment struct {
 	// Peer has the peer's MAC addresses.
 	Peer []string `json:"peer"`
 	// Proxies are, for each address, the third hosts that have answered while one of the two held it.
 	Proxies map[string][]string `json:"proxies"`
-	// Current is true if the peer has sent its MAC addresses to this run of the daemon.
+	// PeerIsCurrent is true if the peer has sent its MAC addresses to this run of the daemon.
 	PeerIsCurrent bool `json:"-"`
 	// Own has this machine's MAC addresses: one of its devices may answer another.
 	Own []string `json:"-"`
@@ -54,6 +55,7 @@ type Segment struct {
 	Beacons []string `json:"-"`
 }
 
+// maxProxies is how many proxies are kept for each address, the newest first.
 const maxProxies = 8
 
 // WithPeerInfo records the peer's MAC addresses, and removes them from the known proxies.
@@ -68,15 +70,18 @@ func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 	return g
 }
 
-// Learn records the third hosts that answered a probe as proxies. One of the two machines must have held the address before
-// and after the probe. proxied is true if a proxy has answered.
+// Learn records the third hosts that answered a probe as proxies. One of the two machines must have held the address
+// before and after the probe. proxied is true if a proxy has answered.
 func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
-	for _, s := range p.Responders {
-		isThirdHost := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.RunsHere || g.PeerIsCurrent)
+	// If the peer holds the address, an unknown MAC address may be a new one of the peer's.
+	unknownIsThirdHost := p.RunsHere || g.PeerIsCurrent
+	for _, responder := range p.Responders {
+		isUnknown := !g.isPeer(responder.MAC) && !slices.Contains(g.Own, responder.MAC)
+		isThirdHost := isUnknown && unknownIsThirdHost
 		if isThirdHost {
-			g = g.withProxy(p.IP, s.MAC)
+			g = g.withProxy(p.IP, responder.MAC)
 		}
-		proxied = proxied || isThirdHost || s.Relayed
+		proxied = proxied || isThirdHost || responder.Relayed
 	}
 	return g, proxied
 }
@@ -100,15 +105,15 @@ func (g Segment) withProxy(ip, mac string) Segment {
 	if slices.Contains(known, mac) {
 		return g
 	}
-	all := map[string][]string{}
+	all := map[string][]string{} // a copy, because a Segment is never changed in place
 	maps.Copy(all, g.Proxies)
 	all[ip] = append([]string{mac}, known[:min(len(known), maxProxies-1)]...)
 	g.Proxies = all
 	return g
 }
 
-// mayBePeer reports whether a MAC address may be the peer's. An unknown address is assumed to be the peer's if a wrong guess
-// could corrupt data, or if our list of the peer's addresses may be outdated.
+// mayBePeer reports whether a MAC address may be the peer's. An unknown address is assumed to be the peer's if a wrong
+// guess could corrupt data, or if our list of the peer's addresses may be outdated.
 func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	switch {
 	case g.isPeer(mac):
@@ -117,15 +122,18 @@ func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 		return false
 	}
 	risksData := reach == Everything && !p.RunsHere
-	return risksData || (!g.PeerIsCurrent && !p.DuplicateCheckOff)
+	mayBeNewDeviceOfPeer := !g.PeerIsCurrent && !p.DuplicateCheckOff
+	return risksData || mayBeNewDeviceOfPeer
 }
 
 // claimant returns the MAC address whose answer counts as the peer's; "" if there is none.
 func (g Segment) claimant(p Probe, reach Reach) string {
-	for _, s := range p.Responders {
-		needsPing := s.Relayed || (p.DuplicateCheckOff && !p.RunsHere)
-		if g.mayBePeer(p, s.MAC, reach) && (p.AnswersPing || !needsPing) {
-			return s.MAC
+	for _, responder := range p.Responders {
+		othersMayAnswer := p.DuplicateCheckOff && !p.RunsHere
+		needsPing := responder.Relayed || othersMayAnswer
+		showsLivingHost := p.AnswersPing || !needsPing
+		if showsLivingHost && g.mayBePeer(p, responder.MAC, reach) {
+			return responder.MAC
 		}
 	}
 	return ""
@@ -138,40 +146,43 @@ func (g Segment) NeedsPing(p Probe, reach Reach) bool {
 	return !p.RunsHere && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
 }
 
-// Summarize fills in the address fields of a Survey. A probe that could not be sent says nothing about the peer.
+// Summarize fills in the address fields of a Survey. reach is what this machine would take over. A probe that could not
+// be sent says nothing about the peer.
 func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
-	s := Survey{PeerAddresses: Unanswered}
-	var holds, visible bool
+	survey := Survey{PeerAddresses: Unanswered}
+	var holdsAddress, isRecognizable bool
 	for _, p := range probes {
-		mac := g.claimant(p, reach)
+		claimant := g.claimant(p, reach)
 		switch {
 		case !p.Asked:
 		case p.RunsHere:
-			s.OwnAddressClaimed = s.OwnAddressClaimed || mac != ""
-			holds = true
-			visible = visible || (!p.DuplicateCheckOff && len(p.Responders) == 0)
-		case mac == "":
-			s.PeerAddressesVacant = s.PeerAddressesVacant || p.RunsOnPeer
-		case s.PeerAddresses != Answered:
-			s.PeerAddresses = Answered
-			s.InUse = Claim{p.IP, mac}
+			holdsAddress = true
+			survey.OwnAddressClaimed = survey.OwnAddressClaimed || claimant != ""
+			onlyThisMachineAnswers := !p.DuplicateCheckOff && len(p.Responders) == 0
+			isRecognizable = isRecognizable || onlyThisMachineAnswers
+		case claimant == "":
+			survey.PeerAddressesVacant = survey.PeerAddressesVacant || p.RunsOnPeer
+		case survey.PeerAddresses != Answered: // the first answer is the one to report
+			survey.PeerAddresses = Answered
+			survey.InUse = Claim{p.IP, claimant}
 		}
 	}
-	s.PeerAddressesVacant = s.PeerAddressesVacant && s.PeerAddresses == Unanswered
-	s.Unrecognizable = holds && !visible
-	if s.PeerAddresses == Answered {
-		s.Vacancy = g.vacancy(probes, reach)
+	survey.Unrecognizable = holdsAddress && !isRecognizable
+	if survey.PeerAddresses == Answered {
+		survey.PeerAddressesVacant = false
+		survey.Vacancy = g.vacancy(probes, reach)
 	}
-	return s
+	return survey
 }
 
-// IgnoredMACs returns, by address, the responders that must not keep it from starting here: the known proxies, and other
-// third hosts that answer for an address of either machine.
+// IgnoredMACs returns, by address, the responders that must not keep it from starting here: the known proxies, and
+// other third hosts that answer for an address of either machine.
 func (g Segment) IgnoredMACs(probes []Probe, reach Reach) map[string][]string {
 	for _, p := range probes {
-		for _, s := range p.Responders {
-			if (p.RunsOnPeer || p.RunsHere) && !g.mayBePeer(p, s.MAC, reach) {
-				g = g.withProxy(p.IP, s.MAC)
+		runsOnEither := p.RunsOnPeer || p.RunsHere
+		for _, responder := range p.Responders {
+			if runsOnEither && !g.mayBePeer(p, responder.MAC, reach) {
+				g = g.withProxy(p.IP, responder.MAC)
 			}
 		}
 	}
@@ -191,35 +202,3 @@ func (g Segment) Describe(proxied []string) string {
 
 // Claim says that the host with this MAC address has answered for a virtual IP.
 type Claim struct{ IP, MAC string }
-
-// proxyNote returns the status text about ARP proxies, or "". It is no warning, because the pair copes with them.
-func (r Report) proxyNote() string {
-	if r.Proxied == "" || r.State != Together {
-		return ""
-	}
-	return " The network also answers ARP or neighbour solicitations for " + r.Proxied + "; a failover ignores these answers. " +
-		"If the network has no ARP proxy, look for a host with a duplicate address."
-}
-
-// blockerNote returns the status text about an answer that blocks the takeover, or "".
-func (r Report) blockerNote() string {
-	c := r.Facts.InUse
-	wouldStart := r.Facts.Takeover > Nothing || r.State == Listening
-	if c == (Claim{}) || !wouldStart || r.Shown() != ShownWaiting {
-		return ""
-	}
-	result := "is not taking over"
-	if r.Facts.Vacancy.Vacant != "" {
-		result = "takes over no data, and only virtual IPs that are free"
-	}
-	return fmt.Sprintf(" %s %s, because %s answers for the virtual IP %s and may be %s.",
-		r.Node, result, c.MAC, c.IP, r.Peer)
-}
-
-// Notes are the parts of the sentence that a brief status must not drop.
-func (r Report) Notes() []string {
-	if r.proxyNote() == "" {
-		return nil
-	}
-	return []string{strings.TrimSpace(r.proxyNote())}
-}

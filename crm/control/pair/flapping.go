@@ -6,44 +6,52 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file turns many short outages of one machine into a failover (rule P23). The healthy machine adds them up, and sets
-// PeerFlaps in its heartbeats. The flapping one then withdraws: it acts as if its network had stayed down.
+// This file turns many short outages of one machine into a failover (rule P23). Each outage ends within the ride-out,
+// the grace period for a silent peer, so none moves a service, but together they keep clients out. The healthy machine
+// adds them up, and sets PeerFlaps in its heartbeats. The flapping one then withdraws: it acts as if its network had
+// stayed down.
 
 // flapping adds up the peer's absences during which clients lost the service.
 type flapping struct {
 	now      time.Duration // the sum of all steps, as a clock
-	peerBoot uint64
+	peerBoot uint64        // the peer's boot to which the absences belong
 	absences lease.Absences
-	absence  absence
+	current  absence
 }
 
-// absence describes the current loss of contact. It is zero while the two machines hear each other.
+// absence describes a loss of contact. It is zero while the two machines hear each other. Each flag says what was seen
+// at some moment of it.
 type absence struct {
-	lasted time.Duration
-	// vacant: nobody answered for the peer's addresses. connected, disconnected: this machine's network worked, or failed.
-	vacant, connected, disconnected bool
+	lasted           time.Duration
+	peerServedNobody bool // nobody answered for the peer's addresses
+	ownNetworkWorked bool
+	ownNetworkFailed bool
 }
 
 // update advances by one step, and reports whether the peer has been absent too much.
-func (a *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
-	span := o.PeerPromise.RideOut.Span
-	if !f.Armed || f.Withdrawn || o.PeerBoot != a.peerBoot {
-		*a = flapping{peerBoot: o.PeerBoot}
+func (p *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
+	couldTakeOver := f.Armed && !f.Withdrawn
+	if !couldTakeOver || o.PeerBoot != p.peerBoot {
+		*p = flapping{peerBoot: o.PeerBoot}
 		return false
 	}
-	a.now += elapsed
+	rideOut := o.PeerPromise.RideOut.Span
+	p.now += elapsed
 	if o.Contact == InTouch {
-		if a.absence.isPeersFault(o) {
-			a.absences = a.absences.With(a.now-a.absence.lasted-t.DetectWithin, a.now, span)
+		if p.current.isPeersFault(o) {
+			lastHeard := p.now - p.current.lasted - t.DetectWithin
+			p.absences = p.absences.With(lastHeard, p.now, rideOut)
 		}
-		a.absence = absence{}
+		p.current = absence{}
 	} else {
-		a.absence.update(elapsed, o)
+		p.current.update(elapsed, o)
 	}
-	began := a.now - a.absence.lasted
-	excessive := a.absences.With(began, began, span).Excessive(span)
-	if excessive && a.absence.lasted > t.DetectWithin+2*span { // the peer has withdrawn, and starts with a clean record
-		a.absences = lease.Absences{}
+	// The current absence does not count yet. Adding an empty one at its beginning only ages the earlier ones.
+	began := p.now - p.current.lasted
+	excessive := p.absences.With(began, began, rideOut).Excessive(rideOut)
+	peerHasWithdrawn := excessive && p.current.lasted > t.DetectWithin+2*rideOut
+	if peerHasWithdrawn { // it returns with a clean record
+		p.absences = lease.Absences{}
 	}
 	return excessive
 }
@@ -54,33 +62,39 @@ func (a *absence) update(elapsed time.Duration, o Observation) {
 	if len(o.Settings.TieBreakers) > 0 {
 		thirdHost = o.Survey.TieBreaker
 	}
-	a.connected = a.connected || thirdHost == Answered
-	a.disconnected = a.disconnected || thirdHost == Unanswered || o.Survey.NoCarrier
-	a.vacant = a.vacant || o.Survey.PeerAddressesVacant
+	a.ownNetworkWorked = a.ownNetworkWorked || thirdHost == Answered
+	a.ownNetworkFailed = a.ownNetworkFailed || thirdHost == Unanswered || o.Survey.NoCarrier
+	a.peerServedNobody = a.peerServedNobody || o.Survey.PeerAddressesVacant
 }
 
-// isPeersFault reports whether the peer's services were down while this machine's network worked throughout.
+// isPeersFault reports whether the peer's services were down while this machine's network worked throughout. A peer
+// that runs more than this machine, and returns as Isolated, admits that itself.
 func (a absence) isPeersFault(o Observation) bool {
-	admitted := o.PeerHeartbeat.State == Isolated && o.PeerHeartbeat.RunsServices && !o.Order.Heavier && !o.Order.Unsure
-	return a.connected && !a.disconnected && (a.vacant || admitted)
+	peerRunsMore := o.PeerHeartbeat.RunsServices && !o.Order.Heavier && !o.Order.Unsure
+	peerAdmitsIt := peerRunsMore && o.PeerHeartbeat.State == Isolated
+	servicesWereDown := a.peerServedNobody || peerAdmitsIt
+	return servicesWereDown && a.ownNetworkWorked && !a.ownNetworkFailed
 }
 
-// mustWithdraw reports whether this machine must withdraw because the peer reports it as flapping. It stays if each machine
-// blames the other, or if no resource would fail over.
+// mustWithdraw reports whether this machine must withdraw because the peer reports it as flapping. It stays if each
+// machine blames the other, or if no resource would fail over.
 func (o Observation) mustWithdraw(own Assessments) bool {
-	blamed := o.Contact == InTouch && !o.InTouchByGrant && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
-	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.FailoverMayBeBlocked
-	return blamed && failsOver && o.Armed && o.VoteRole == Voter && o.Runs.Active > 0
+	hearsPeer := o.Contact == InTouch && !o.InTouchByGrant
+	isBlamed := hearsPeer && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
+	failoverIsAutomatic := o.Settings.Fencing || o.Settings.Takeover > Nothing
+	wouldFailOver := failoverIsAutomatic && !o.Settings.FailoverMayBeBlocked && o.Runs.Active > 0
+	return isBlamed && wouldFailOver && o.Armed && o.VoteRole == Voter
 }
 
 // withdrawsFor returns how long a withdrawal lasts: long enough for a takeover, but finite, because that may fail.
 func (o Observation) withdrawsFor(t lease.Timing) time.Duration {
-	span := 2*(t.DetectWithin+o.peerRideOut()) + t.Patience // one ride-out until the addresses fall silent, and one of the peer's
+	// One ride-out passes until this machine's addresses fall silent, and then one of the peer's.
+	span := 2*(t.DetectWithin+o.peerRideOut()) + t.Patience
 	if o.Settings.Takeover == Everything {
-		span += o.Promise.GiveUp
+		span += o.Promise.GiveUp // the time in which it stops its data resources
 	}
 	if o.Settings.Fencing {
-		span += (unsureRounds + 2) * o.Settings.turns(t).round()
+		span += (unsureRounds + 2) * o.Settings.turns(t).round() // the peer's longest wait, and two turns to fence
 	}
 	return span
 }

@@ -34,25 +34,32 @@ func (r Report) BothArmed() bool { return r.State == Together && r.Facts.peerIs(
 
 // Foresee predicts what the survivor does, if its network works and no fence device reports the peer as off.
 func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
-	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own) // with a single cluster link
-	if s.Fencing {                                                      // a second link changes the order of the turns
-		p.Fences = max(p.Fences, foresee(t, afterDeath(s, survivor, dead, true), survivor.Own).Fences)
+	const oneLink, twoLinks = 1, 2
+	p := foresee(t, afterDeath(s, survivor, dead, oneLink), survivor.Own)
+	if s.Fencing { // a second cluster link may change which machine gets to fence first
+		p.Fences = max(p.Fences, foresee(t, afterDeath(s, survivor, dead, twoLinks), survivor.Own).Fences)
 	}
 	return p
 }
 
 // afterDeath returns what the survivor observes once its peer is dead.
-func afterDeath(s Settings, survivor, dead Side, secondLink bool) Observation {
+func afterDeath(s Settings, survivor, dead Side, links int) Observation {
 	rank := func(side Side) Rank {
-		side.Runs.HasThirdHost = s.hasThirdHost(secondLink)
+		side.Runs.HasThirdHost = s.hasThirdHost(links > 1)
 		side.Runs.RideOut = side.Promise.RideOut.Span
 		return side.Runs
 	}
 	o := Observation{
-		Names: Names{Self: survivor.Name, Peer: dead.Name}, Settings: s, VoteRole: Voter, Armed: true, Runs: survivor.Runs,
-		Promise: survivor.Promise, PeerPromise: dead.Promise, AllLinksSilent: secondLink,
-		Survey: Survey{PeerAddresses: Unanswered, Neighbour: Answered, PeerAddressesVacant: dead.Runs.HasAddress},
+		Names:          Names{Self: survivor.Name, Peer: dead.Name},
+		Settings:       s,
+		VoteRole:       Voter,
+		Armed:          true,
+		Runs:           survivor.Runs,
+		Promise:        survivor.Promise,
+		PeerPromise:    dead.Promise,
+		AllLinksSilent: links > 1,
 	}
+	o.Survey = Survey{PeerAddresses: Unanswered, PeerAddressesVacant: dead.Runs.HasAddress, Neighbour: Answered}
 	if len(s.TieBreakers) > 0 {
 		o.Survey.TieBreaker = Answered
 	}
@@ -68,6 +75,7 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 	m := Machine{timing: &t, state: Together, race: newRace()}
 	scope := Scope{Self: o.Self, Peer: o.Peer, Own: own}
 	var step time.Duration
+	// EchoAge, the time since the peer last answered, serves as the clock.
 	for o.EchoAge = o.contactTimeout(t); o.EchoAge < horizon; o.EchoAge += step {
 		d := m.Step(step, o)
 		next := d.State.Scope(scope, d.Facts, d.DataWaitOver)
@@ -75,18 +83,18 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 			p.Scopes = append(p.Scopes, ScopeChange{After: o.EchoAge, Scope: next})
 		}
 		scope = next
-		if scope.PeersQuick != 0 { // the survivor now runs the peer's addresses, so they are no longer unanswered
+		if hasTakenAddresses := scope.PeersQuick != 0; hasTakenAddresses {
 			o.Survey.PeerAddressesVacant = false
 		}
-		widest := scope.Takes == o.Settings.Takeover && !scope.OnlyQuick
+		hasTakenAll := scope.Takes == o.Settings.Takeover && !scope.OnlyQuick
 		switch {
 		case d.Facts.FenceNow:
 			p.Fences = o.EchoAge
 			return p
-		case widest && !o.Settings.Fencing:
+		case hasTakenAll && !o.Settings.Fencing:
 			return p
 		}
-		step = min(o.EchoAge/100, d.FenceWithin/2) // exact to a per cent, and no turn is missed
+		step = min(o.EchoAge/100, d.FenceWithin/2) // exact to a per cent, and no chance to fence is missed
 		if d.TakesIn > 0 {
 			step = min(step, d.TakesIn)
 		}

@@ -6,8 +6,9 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file decides how a loss of contact is reported. If it ends within the ride-out (the grace period for the peer's return)
-// and no resource has moved, it is a single event. Otherwise it raises alerts. No other decision depends on this.
+// This file decides how a loss of contact is reported. If it ends within the ride-out (the grace period for the peer's
+// return) and no resource has moved, it is a single event. Otherwise it raises alerts. No other decision depends on
+// this.
 
 // Hiccup is a loss of contact that has ended within the ride-out.
 type Hiccup struct {
@@ -17,35 +18,42 @@ type Hiccup struct {
 
 // outage tracks one interruption of normal operation, from the loss of contact until the machines have rejoined.
 type outage struct {
-	lasted, silence    time.Duration // its whole length, and the part without contact
-	mutual             bool          // the peer has reported that it lost contact too
-	quiet, peerAlerted bool          // this machine has raised no alert; the peer has raised one
+	lasted      time.Duration // its whole length
+	silence     time.Duration // the part of it without contact
+	mutual      bool          // the peer has reported that it lost contact too
+	quiet       bool          // this machine has raised no alert
+	peerAlerted bool          // the peer has raised one
 }
 
-// update sets Facts.RidingOut, Facts.RejoinedQuietly and Decision.Hiccup. moved is true if a resource has changed machines.
-func (p *outage) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
-	span := o.Order.RideOut
-	if !was.Disconnected() {
-		*p = outage{quiet: was == Together && d.State.Disconnected() && !d.Facts.LogStuck}
+// update advances by one step from the state was to d.State. It sets d.Hiccup, and the facts RidingOut and
+// RejoinedQuietly. moved is true if a resource has changed machines.
+func (out *outage) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
+	if !was.Disconnected() { // an outage that is due to a stuck log is never quiet
+		hasJustParted := was == Together && d.State.Disconnected()
+		*out = outage{quiet: hasJustParted && !d.Facts.LogStuck}
 		elapsed = 0
 	}
-	p.lasted += elapsed
+	out.lasted += elapsed
 	if d.State.Apart() && o.Contact != InTouch {
-		p.silence = p.lasted + t.DetectWithin
+		out.silence = out.lasted + t.DetectWithin // the peer had been silent for that long when it was missed
 	}
 	if o.Contact != Silent && o.PeerHeartbeat.State.Apart() {
-		p.mutual = true
-		p.peerAlerted = p.peerAlerted || !o.PeerHeartbeat.RidingOut
+		out.mutual = true
+		out.peerAlerted = out.peerAlerted || !o.PeerHeartbeat.RidingOut
 	}
-	inTime := span > 0 && p.silence < span+t.DetectWithin
-	mayMeet := (d.State.Apart() || d.State == Meeting) && p.lasted < span+t.Patience
-	if was == Meeting && d.State == Together {
-		d.Facts.RejoinedQuietly = p.quiet && !p.peerAlerted
-		reports := o.hasLowerName() || !p.mutual // if both have noticed, only the machine with the lower name reports it
-		if inTime && reports {
-			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}
+
+	rideOut := o.Order.RideOut
+	withinRideOut := rideOut > 0 && out.silence < rideOut+t.DetectWithin
+	if hasRejoined := was == Meeting && d.State == Together; hasRejoined {
+		d.Facts.RejoinedQuietly = out.quiet && !out.peerAlerted
+		isReporter := o.hasLowerName() || !out.mutual // if both have noticed it, only one reports it
+		if withinRideOut && isReporter {
+			d.Hiccup = Hiccup{Length: out.silence, RideOut: rideOut, Mutual: out.mutual}
 		}
 	}
-	p.quiet = p.quiet && inTime && mayMeet && !moved && !d.Actions.Fence && !d.Facts.Withdrawn
-	d.Facts.RidingOut = p.quiet
+
+	mayRejoinInTime := d.State.wantsToMeet() && out.lasted < rideOut+t.Patience
+	hasConsequences := moved || d.Actions.Fence || d.Facts.Withdrawn
+	out.quiet = out.quiet && withinRideOut && mayRejoinInTime && !hasConsequences
+	d.Facts.RidingOut = out.quiet
 }

@@ -10,9 +10,9 @@ import (
 	"systole/crm/control/division"
 )
 
-// This file lets DRBD be promoted while the peer is gone (rule P21). DRBD's fence-peer handler must first add a constraint,
-// the hold, that bans the promoted role from all other nodes. A machine without its peer normally refuses new constraints,
-// so the hold is recognised here, granted if that is safe, and later replayed into the shared log.
+// This file lets DRBD be promoted while the peer is gone (rule P21). DRBD's fence-peer handler must first add a
+// constraint, the hold, that bans the promoted role from all other nodes. A machine without its peer normally refuses
+// new constraints, so the hold is recognised here, granted if that is safe, and later replayed into the shared log.
 
 // HoldPrefix is the prefix of a hold's id.
 const HoldPrefix = "drbd-fence-by-handler"
@@ -27,7 +27,7 @@ type Hold struct {
 	Node         string `json:"node"`
 }
 
-// NewHold returns a node's hold on a DRBD resource, with the IDs and the form that DRBD's own handlers use.
+// NewHold returns a node's hold on a DRBD resource, the mirror, with the IDs and the form that DRBD's own handlers use.
 func NewHold(mirror, clone, node string) Hold {
 	id := func(part string) string { return HoldPrefix + "-" + mirror + "-" + part + clone }
 	return Hold{ID: id(""), RuleID: id("rule-"), ExpressionID: id("expr-"), Clone: clone, Role: "Master", Node: node}
@@ -35,12 +35,13 @@ func NewHold(mirror, clone, node string) Hold {
 
 // Holder returns the node that has the hold on a DRBD resource, or "". An unrecognized hold counts as another node's.
 func Holder(configuration *cib.Element, mirror, clone string) string {
-	for l := range configuration.Child("constraints").Each("rsc_location") {
-		if l.ID() != NewHold(mirror, clone, "").ID {
+	for location := range configuration.Child("constraints").Each("rsc_location") {
+		if location.ID() != NewHold(mirror, clone, "").ID {
 			continue
 		}
-		if x := l.Path("rule", "expression"); x != nil && x.Get("operation") == "ne" && x.Get("value") != "" {
-			return x.Get("value")
+		others := location.Path("rule", "expression")
+		if others != nil && others.Get("operation") == "ne" && others.Get("value") != "" {
+			return others.Get("value")
 		}
 		return "another node"
 	}
@@ -60,7 +61,10 @@ func readHold(e *cib.Element) (Hold, bool) {
 	if others == nil || !strings.HasPrefix(e.ID(), HoldPrefix) {
 		return Hold{}, false
 	}
-	h := Hold{ID: e.ID(), RuleID: rule.ID(), ExpressionID: others.ID(), Clone: e.Get("rsc"), Role: rule.Get("role"), Node: others.Get("value")}
+	h := Hold{
+		ID: e.ID(), RuleID: rule.ID(), ExpressionID: others.ID(),
+		Clone: e.Get("rsc"), Role: rule.Get("role"), Node: others.Get("value"),
+	}
 	return h, effective.ParseRole(h.Role) == effective.RolePromoted && cib.Equal(e, h.Element())
 }
 
@@ -89,31 +93,33 @@ func splitHolds(node string, configuration *cib.Element) (own Holds, rest *cib.E
 	return own, rest
 }
 
-// RequestedHolds returns the holds that a change adds for this machine, or nil if it does anything else. A change that only
-// raises the version requests the existing ones again.
+// RequestedHolds returns the holds that a change adds for this machine, or nil if it does anything else. A change that
+// only raises the version requests the existing ones again.
 func (s Scope) RequestedHolds(before, after *cib.CIB) Holds {
-	had, was := splitHolds(s.Self, before.Configuration())
-	has, is := splitHolds(s.Self, after.Configuration())
-	onlyAdds := len(had.without(has)) == 0 && cib.Equal(was, is) && cib.Equal(before.Status(), after.Status())
+	oldHolds, oldRest := splitHolds(s.Self, before.Configuration())
+	newHolds, newRest := splitHolds(s.Self, after.Configuration())
+	deletesHold := len(oldHolds.without(newHolds)) > 0
+	restIsUnchanged := cib.Equal(oldRest, newRest) && cib.Equal(before.Status(), after.Status())
 	switch {
-	case !onlyAdds:
+	case deletesHold, !restIsUnchanged:
 		return nil
-	case len(has) == len(had):
-		return has
+	case len(newHolds) == len(oldHolds): // only the version has changed
+		return newHolds
 	}
-	return has.without(had)
+	return newHolds.without(oldHolds)
 }
 
 func (all Holds) without(some Holds) Holds {
 	return slices.DeleteFunc(slices.Clone(all), func(h Hold) bool { return slices.Contains(some, h) })
 }
 
-// Grant adds the requested holds to all. It fails unless each clone was promoted here, or is being taken over.
+// Grant returns all plus the holds that are asked for. It refuses them unless this machine is taking over, and
+// two-node-takeover covers data. It also refuses a hold on a clone that was neither promoted here nor is being taken.
 func (s Scope) Grant(all, asked Holds, v *effective.View, takeover Reach) (Holds, error) {
 	if takeover != Everything || s.Takes == Nothing {
 		return nil, ErrNeedsPeer
 	}
-	_, promoted := s.primitives(v)
+	_, promoted := s.ownPrimitives(v)
 	taken := s.movable(readDependencies(v))
 	for _, h := range asked {
 		if !h.concerns(v, promoted) && !h.concerns(v, taken) {
@@ -126,20 +132,21 @@ func (s Scope) Grant(all, asked Holds, v *effective.View, takeover Reach) (Holds
 // concerns reports whether the hold's clone contains one of the primitives.
 func (h Hold) concerns(v *effective.View, some ids) bool {
 	clone, configured := v.Resource(h.Clone)
-	return configured && slices.ContainsFunc(division.PrimitivesIn(clone.Resource), func(id string) bool { return some[id] })
+	isAmongSome := func(id string) bool { return some[id] }
+	return configured && slices.ContainsFunc(division.PrimitivesIn(clone.Resource), isAmongSome)
 }
 
-// Replay returns the view's CIB with the holds added. runs is what is active here now, as in [Scope.Own]. A hold replaces the
-// peer's hold only if the clone is promoted here. A hold for a deleted clone is dropped.
+// Replay returns the view's CIB with the holds added. runs is what is active here now, as in [Scope.Own]. A hold
+// replaces the peer's hold only if the clone is promoted here. A hold for a deleted clone is dropped.
 func (all Holds) Replay(v *effective.View, runs map[string]bool) *cib.Element {
 	root := v.Config.Source
-	_, promoted := Scope{Own: runs}.primitives(v)
+	_, promoted := Scope{Own: runs}.ownPrimitives(v)
 	for _, h := range all {
 		configuration := root.Child("configuration")
 		constraints := configuration.Child("constraints")
 		_, configured := v.Resource(h.Clone)
-		yields := constraints.Find(h.ID) != nil && !h.concerns(v, promoted)
-		if !configured || yields {
+		keepsExisting := constraints.Find(h.ID) != nil && !h.concerns(v, promoted)
+		if !configured || keepsExisting {
 			continue
 		}
 		constraints = prune(constraints, func(e *cib.Element) bool { return e.ID() == h.ID })

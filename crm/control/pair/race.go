@@ -1,111 +1,136 @@
 package pair
 
 import (
-	"cmp"
 	"time"
 
 	"systole/crm/consensus/lease"
-	"systole/crm/control/risk"
-	"systole/resources"
 )
 
-// This file decides when a machine fences its peer. After a cut link both want to, so they take alternating time slots, or turns
-// (turns.go), and never switch each other off (rules P13, P15 and P16). The heavier machine, which runs more, normally goes
-// first. The turns begin after the ride-out, the grace period for the peer's return.
+// This file decides when a machine begins an attempt to fence (switch off) its peer. After a cut link both want to. So
+// that they never switch each other off, they take alternating time slots, or turns (rule P13). Both follow the same
+// timetable (turns.go) in the same order (order.go), and count from the loss of contact:
+//
+//	contact is lost | ride-out | first machine's turn | second machine's turn | first machine's turn | ...
+//
+// The ride-out is a grace period in which the peer may return (rule P15). A round is one turn of each machine.
 
-// Names are those of a machine and its peer.
-type Names struct{ Self, Peer string }
+// race is a machine's progress through the turns, from the loss of contact until the two share a log again.
+type race struct {
+	// [Machine] sets these before a step.
+	fencingWasOrdered bool // the DC or a person was having the peer fenced when contact was lost
+	peerFencesNobody  bool // so this machine's agent need not end with its turn
+	justRejoined      bool // the peer was in touch a moment ago, however old its newest heartbeat is
 
-func (n Names) hasLowerName() bool { return n.Self < n.Peer }
+	lastContact  Contact // at the last step
+	hadNoCarrier bool    // at the last step
 
-// Weight is how much a machine runs.
-type Weight struct{ Promoted, Active uint32 }
+	// The position in the timetable.
+	contactWasLost bool          // false if the log failed although heartbeats pass; then there is no ride-out
+	rideOutUsed    time.Duration // how much of the ride-out has passed
+	ridingOut      bool          // the ride-out is not over
+	phase          time.Duration // the time since the loss of contact, modulo the length of the timetable
+	turnLeft       time.Duration // see [Decision.TurnLeft]
 
-// runsMore reports whether this machine is the one to survive a partition.
-func (n Names) runsMore(own, theirs Weight) bool {
-	return cmp.Or(cmp.Compare(own.Promoted, theirs.Promoted), cmp.Compare(own.Active, theirs.Active), cmp.Compare(n.Peer, n.Self)) > 0
+	// Signs that the peer may count from another moment.
+	heardBriefly bool          // a silent peer was heard again, but has not confirmed that it hears this machine
+	noticedLate  bool          // this machine has noticed the loss of contact much later than its peer
+	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
+
+	// The attempts.
+	attemptRuns bool
+	allowedFor  time.Duration // for how long, after the ride-out, nothing but the timetable has forbidden an attempt
+	holdOff     countdown     // forbids attempts after contact or the carrier returns, so that the two can rejoin
+	pause       countdown     // between two attempts
+	lastPause   time.Duration // its length
 }
 
-// Rank is everything about a machine that the order of the turns depends on. It is frozen when contact is lost.
-type Rank struct {
-	Weight
-	HasAddress, HasThirdHost bool          // it holds a virtual IP; it has a tie-breaker or router to test its network with
-	RideOut                  time.Duration // the ride-out that it has promised
+// newRace returns a race that has not begun. From OneWay, only full contact is an improvement that starts the hold-off.
+func newRace() race { return race{lastContact: OneWay} }
+
+// step reports whether an attempt to fence should be running. allowed is true if only the timetable could forbid it.
+func (r *race) step(elapsed time.Duration, allowed bool, o Observation, timing lease.Timing) bool {
+	t := o.Settings.turns(timing)
+	rideOutLeft, phase := r.advance(elapsed, o, timing)
+	r.ridingOut = rideOutLeft > 0
+	r.followNetwork(elapsed, o, timing)
+	r.pauseAfterAttempt(elapsed, o)
+
+	// A peer that was heard briefly may or may not have been in touch, and restarted its count.
+	peerMayHaveRestartedCount := r.heardBriefly && o.Contact == Silent
+	if r.noticedLate || peerMayHaveRestartedCount {
+		o.Order.Unsure = true
+	}
+	r.turnLeft = r.remainingInTurn(t, rideOutLeft, phase, o)
+
+	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
+	isOwnTurn := r.turnLeft > 0 && t.mayBegin(phase, o.Order)
+	switch { // the first case that applies wins
+	case !allowed, r.holdOff.running():
+		r.attemptRuns, r.allowedFor = false, 0
+	case r.attemptRuns, !ready: // nothing changes
+	case r.ridingOut:
+		r.attemptRuns = t.mayFenceEarly(rideOutLeft, r.fencingWasOrdered, o)
+	default:
+		r.attemptRuns = isOwnTurn && r.allowedFor >= t.peersHeadStart(o)
+	}
+	return r.attemptRuns
 }
 
-// Add counts an active resource. Fence devices do not count, because any node can use them.
-func (s *Rank) Add(agent resources.AgentID, promoted bool) {
-	if promoted {
-		s.Promoted++
+// advance adds elapsed to the timers. It returns what is left of the ride-out, and the position in the timetable.
+func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (rideOutLeft, phase time.Duration) {
+	r.longestStep = max(r.longestStep, elapsed)
+	if r.lastContact != InTouch {
+		r.longestStep = 0
 	}
-	if agent.Class != resources.ClassStonith {
-		s.Active++
+	lossIsNew := r.lastContact == InTouch || !r.contactWasLost
+	if o.Contact != InTouch && lossIsNew { // the peer notices it at the same time, so both count from now
+		r.restartCount(o, timing)
+		elapsed = 0
 	}
-	if risk.Of(agent) == risk.Address {
-		s.HasAddress = true
+
+	t := o.Settings.turns(timing)
+	rideOut := o.Order.RideOut
+	if !r.contactWasLost {
+		rideOut = 0
 	}
+	inRideOut := min(elapsed, max(0, rideOut-r.rideOutUsed)) // the part of elapsed that the ride-out takes
+	r.rideOutUsed += inRideOut
+	r.allowedFor = min(r.allowedFor+elapsed-inRideOut, unsureRounds*t.round())
+	r.phase = (r.phase + elapsed) % t.cycle()
+	if o.Order.Unsure { // the peer may be unsure too, and go by another ride-out, so neither shifts its turns by one
+		return rideOut - r.rideOutUsed, r.phase
+	}
+	return rideOut - r.rideOutUsed, t.shifted(r.phase, rideOut)
 }
 
-// Order is a machine's place in the turns.
-type Order struct {
-	Heavier   bool          // this machine should survive a partition
-	GoesFirst bool          // this machine has the first turn
-	Unsure    bool          // the peer may count otherwise, because it has not confirmed this machine's last rank
-	RideOut   time.Duration // the delay before the first turn; if Unsure, the longest that the peer may go by
+// restartCount starts the timetable at a loss of contact, and finds out whether the peer has started it long before.
+// That is so if this machine was paused, or has excused the silence of a peer whose daemon had already restarted.
+func (r *race) restartCount(o Observation, timing lease.Timing) {
+	lastHeardLongAgo := o.EchoAge != noEcho && o.EchoAge > o.noticeDeadline(timing)
+	// A brief contact does not renew EchoAge. But if all steps since have been short, there was no pause.
+	stepsWereShort := r.contactWasLost && r.longestStep <= o.Settings.turns(timing).opening
+	wasAwake := r.justRejoined || stepsWereShort
+	wasPaused := o.Order.RideOut > 0 && lastHeardLongAgo && !wasAwake
+	r.noticedLate = wasPaused || o.LeftoverGrant
+	r.contactWasLost = true
+	r.phase, r.allowedFor, r.rideOutUsed = 0, 0, 0
 }
 
-// order returns this machine's place. The lighter one gets the first turn only if it could detect that the other is dead.
-func (n Names) order(own, theirs Rank) Order {
-	rideOut := max(own.RideOut, theirs.RideOut)
-	if n.runsMore(own.Weight, theirs.Weight) {
-		return Order{Heavier: true, GoesFirst: !own.HasAddress || !theirs.HasThirdHost, RideOut: rideOut}
-	}
-	return Order{GoesFirst: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
+// noticeDeadline returns how soon a machine must notice the loss of contact for both machines' timetables to agree.
+func (o Observation) noticeDeadline(t lease.Timing) time.Duration {
+	return o.contactTimeout(t) + t.Heartbeat + o.Settings.turns(t).opening
 }
 
-// hasThirdHost returns [Rank.HasThirdHost]. byLinks is true if there are several links and a router answers. With sbd and a
-// tie-breaker it is false: an extra turn would save little time, and could reset the active machine after a cut.
-func (s Settings) hasThirdHost(byLinks bool) bool {
-	if len(s.TieBreakers) > 0 {
-		return !s.UsesSBD
+// followNetwork starts the hold-off when contact improves or the carrier returns.
+func (r *race) followNetwork(elapsed time.Duration, o Observation, timing lease.Timing) {
+	contactImproved := o.Contact > r.lastContact
+	carrierReturned := r.hadNoCarrier && !o.Survey.NoCarrier
+	if contactImproved {
+		r.heardBriefly = o.Contact == OneWay
+		r.fencingWasOrdered = false
 	}
-	return byLinks
-}
-
-// peerSeemsDead reports whether the peer and its addresses are silent while a third host answers.
-func (o Observation) peerSeemsDead() bool {
-	byLinks := o.AllLinksSilent && o.Survey.Neighbour == Answered && o.Survey.PeerAddressesVacant
-	byTieBreaker := o.Survey.TieBreaker == Answered && o.Survey.PeerAddressesVacant
-	return o.Contact == Silent && (byLinks || byTieBreaker)
-}
-
-// Power is what the fence devices have reported since the peer fell silent. It is no proof.
-type Power struct{ PeerOff, SelfOn bool }
-
-// mayFenceEarly reports whether the peer may be fenced before the ride-out ends, in the time left (rule P16). The peer must be
-// silent, and either a device reports it as off, or its fencing had been ordered before contact was lost.
-func (t turns) mayFenceEarly(left time.Duration, ordered bool, o Observation) bool {
-	peerSilent := o.Contact == Silent && o.Survey.PeerAddresses == Unanswered && !o.Survey.NoCarrier
-	credible := o.Power.PeerOff && (o.Order.GoesFirst || o.Power.SelfOn)
-	endsInTime := o.Order.GoesFirst || left > t.ownLength-t.opening
-	return peerSilent && !o.Order.Unsure && endsInTime && (credible || ordered)
-}
-
-// unsureRounds is how many rounds a machine sits out if it is unsure of the order: more than any other wait.
-const unsureRounds = 3
-
-// peersHeadStart is how long this machine leaves the fencing to its peer.
-func (t turns) peersHeadStart(o Observation) (wait time.Duration) {
-	if o.Order.Unsure {
-		return unsureRounds * t.round()
-	}
-	if !o.Order.Heavier && !o.peerSeemsDead() {
-		wait += t.peerLength
-	}
-	if o.Survey.NoCarrier {
-		wait += t.round()
-	}
-	return wait
+	r.holdOff.run(elapsed, contactImproved || carrierReturned, timing.Patience)
+	r.lastContact, r.hadNoCarrier = o.Contact, o.Survey.NoCarrier
 }
 
 // The pause after an attempt doubles. The attempts never end, because nothing can be changed without the peer.
@@ -114,112 +139,65 @@ const (
 	longestPause  = 16 * time.Second
 )
 
-// race is a machine's state in the fencing turns, from the loss of contact until the two machines share a log again.
-type race struct {
-	contact     Contact       // at the last step
-	noCarrier   bool          // at the last step
-	phase       time.Duration // the position in the cycle of turns
-	unbarredFor time.Duration // for how long nothing has barred the fencing
-	holdOff     countdown     // bars fencing after contact or the carrier returns, so that the two can meet
-	pause       countdown     // between two attempts
-	lastPause   time.Duration
-	fencing     bool          // an attempt is running
-	turnLeft    time.Duration // [Decision.TurnLeft]
-	unopposed   bool          // the peer is known to fence nobody
-	// heardBriefly says that a silent peer was heard again, but has not confirmed that it hears us. If it then falls silent, it
-	// may or may not have restarted its turns, so their order is uncertain.
-	heardBriefly bool
-	noticedLate  bool          // this machine has noticed the loss of contact much later than its peer
-	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
-	justMet      bool          // the peer was in touch a moment ago, even if the newest echo is older
-
-	contactWasLost bool          // false if the log failed although heartbeats pass; then there is no ride-out
-	rideOutUsed    time.Duration // how much of the ride-out has passed
-	ridingOut      bool          // the ride-out is not over
-	ordered        bool          // a requested fencing of the peer was running when contact was lost
-}
-
-// newRace returns a race that begins with a hold-off only if the two are in touch.
-func newRace() race { return race{contact: OneWay} }
-
-// noticeDeadline returns how soon a machine must notice the loss of contact for both machines' timetables to agree.
-func (o Observation) noticeDeadline(t lease.Timing) time.Duration {
-	return o.contactTimeout(t) + t.Heartbeat + o.Settings.turns(t).opening
-}
-
-// advance adds elapsed to the timers. It returns what is left of the ride-out, and the position in the cycle.
-func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
-	t := o.Settings.turns(timing)
-	span := o.Order.RideOut
-	r.longestStep = max(r.longestStep, elapsed)
-	if r.contact != InTouch {
-		r.longestStep = 0
-	}
-	if o.Contact != InTouch && (r.contact == InTouch || !r.contactWasLost) { // the peer notices that at the same time
-		r.phase, r.unbarredFor, r.rideOutUsed, elapsed = 0, 0, 0, 0
-		oldEcho := o.EchoAge != noEcho && o.EchoAge > o.noticeDeadline(timing)
-		wasAwake := r.justMet || (r.contactWasLost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
-		r.contactWasLost = true
-		wasPaused := span > 0 && oldEcho && !wasAwake
-		r.noticedLate = wasPaused || o.LeftoverGrant
-	}
-	if !r.contactWasLost {
-		span = 0
-	}
-	waited := min(elapsed, max(0, span-r.rideOutUsed))
-	r.rideOutUsed += waited
-	r.unbarredFor = min(r.unbarredFor+elapsed-waited, unsureRounds*t.round())
-	r.phase = (r.phase + elapsed) % t.cycle()
-	if o.Order.Unsure { // the peer may be unsure too, and go by another ride-out
-		return span - r.rideOutUsed, r.phase
-	}
-	return span - r.rideOutUsed, t.shifted(r.phase, span)
-}
-
-// step reports whether an attempt to fence should run now. may is true if only the timetable could forbid it.
-func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease.Timing) bool {
-	t := o.Settings.turns(timing)
-	left, phase := r.advance(elapsed, o, timing)
-	r.ridingOut = left > 0
-	if o.Contact > r.contact {
-		r.heardBriefly = o.Contact == OneWay
-		r.ordered = false
-	}
-	if r.noticedLate || (r.heardBriefly && o.Contact == Silent) {
-		o.Order.Unsure = true
-	}
-	networkIsBack := o.Contact > r.contact || (r.noCarrier && !o.Survey.NoCarrier)
-	r.contact, r.noCarrier = o.Contact, o.Survey.NoCarrier
-	r.holdOff.run(elapsed, networkIsBack, timing.Patience)
-
+func (r *race) pauseAfterAttempt(elapsed time.Duration, o Observation) {
 	if o.AttemptEnded {
-		r.fencing = false
+		r.attemptRuns = false
 		r.lastPause = min(max(2*r.lastPause, shortestPause), longestPause)
 	}
 	r.pause.run(elapsed, o.AttemptEnded, r.lastPause)
-
-	r.turnLeft = r.turnLasts(t, left, phase, o)
-	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
-	switch {
-	case !may, !r.holdOff.over():
-		r.fencing, r.unbarredFor = false, 0
-	case r.ridingOut:
-		r.fencing = r.fencing || (ready && t.mayFenceEarly(left, r.ordered, o))
-	case ready && r.turnLeft > 0 && r.unbarredFor >= t.peersHeadStart(o) && t.mayBegin(phase, o.Order):
-		r.fencing = true
-	}
-	return r.fencing
 }
 
-// turnLasts returns for how much longer a fence agent may run here; 0 outside this machine's turns.
-func (r *race) turnLasts(t turns, untilFirst, phase time.Duration, o Observation) time.Duration {
+// remainingInTurn returns for how much longer a fence agent may run here; 0 outside this machine's turns.
+func (r *race) remainingInTurn(t turns, rideOutLeft, phase time.Duration, o Observation) time.Duration {
 	switch {
-	case r.unopposed:
-		return horizon
+	case r.peerFencesNobody:
+		return horizon // no limit
 	case r.ridingOut:
-		return t.remainingBeforeFirstTurn(untilFirst, o.Order)
-	case o.Survey.NoCarrier: // it serves nobody, so it must not be the first to have time for a slow device
-		return min(t.remainingInTurn(phase, o.Order), t.withoutExtensions().remainingInTurn(phase%t.round(), o.Order))
+		return t.remainingBeforeFirstTurn(rideOutLeft, o.Order)
+	case o.Survey.NoCarrier: // it serves nobody, so it does not get the longer turns that a slow device needs
+		shortTurn := t.withoutExtensions().remainingInTurn(phase%t.round(), o.Order)
+		return min(t.remainingInTurn(phase, o.Order), shortTurn)
 	}
 	return t.remainingInTurn(phase, o.Order)
+}
+
+// Power is what the fence devices have reported since the peer fell silent. It is no proof.
+type Power struct{ PeerOff, SelfOn bool }
+
+// mayFenceEarly reports whether an attempt may begin during the ride-out. The peer must be silent, and either a device
+// reports it as off, or its fencing had been ordered before contact was lost (rule P16).
+func (t turns) mayFenceEarly(rideOutLeft time.Duration, wasOrdered bool, o Observation) bool {
+	peerSilent := o.Contact == Silent && o.Survey.PeerAddresses == Unanswered && !o.Survey.NoCarrier
+	// A faulty device may report both as off. So the second machine believes it only if it reports that machine as on.
+	deviceIsCredible := o.Order.GoesFirst || o.Power.SelfOn
+	reportedOff := o.Power.PeerOff && deviceIsCredible
+	hasReason := reportedOff || wasOrdered
+	endsBeforePeersTurn := o.Order.GoesFirst || rideOutLeft > t.ownLength-t.opening
+	return peerSilent && hasReason && endsBeforePeersTurn && !o.Order.Unsure
+}
+
+// unsureRounds is how many rounds a machine sits out if it is unsure of the order: more than any other head start.
+const unsureRounds = 3
+
+// peersHeadStart is how long this machine leaves the fencing to its peer, so that the more useful one survives.
+func (t turns) peersHeadStart(o Observation) (wait time.Duration) {
+	if o.Order.Unsure {
+		return unsureRounds * t.round()
+	}
+	mayUseFirstTurn := o.Order.Heavier || o.peerSeemsDead()
+	if !mayUseFirstTurn {
+		wait += t.peerLength
+	}
+	if o.Survey.NoCarrier {
+		wait += t.round()
+	}
+	return wait
+}
+
+// peerSeemsDead reports whether the peer and its addresses are silent, while a third host shows that this machine's
+// network works. A router shows that only if all of several cluster links are silent.
+func (o Observation) peerSeemsDead() bool {
+	routerConfirms := o.AllLinksSilent && o.Survey.Neighbour == Answered
+	networkWorks := routerConfirms || o.Survey.TieBreaker == Answered
+	return o.Contact == Silent && o.Survey.PeerAddressesVacant && networkWorks
 }

@@ -22,12 +22,13 @@ func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib
 	return withSection(root, configuration)
 }
 
-// AfterReboot returns the amendments that a machine still commits when it has rebooted. It drops those of what its peer runs: a
-// machine that was fenced must not come back, and stop a service that has been taken over.
+// AfterReboot returns the amendments that a machine still commits when it has rebooted. It drops those of what its peer
+// runs: a machine that was fenced must not come back, and stop a service that has been taken over.
 func (all Amendments) AfterReboot(v *effective.View, onPeer []string) Amendments {
 	return slices.DeleteFunc(slices.Clone(all), func(a Amendment) bool {
 		r, configured := v.Resource(a.Resource)
-		return configured && slices.ContainsFunc(division.PrimitivesIn(r.Resource), func(id string) bool { return slices.Contains(onPeer, id) })
+		runsOnPeer := func(id string) bool { return slices.Contains(onPeer, id) }
+		return configured && slices.ContainsFunc(division.PrimitivesIn(r.Resource), runsOnPeer)
 	})
 }
 
@@ -56,33 +57,38 @@ func (r replay) apply(e *cib.Element) *cib.Element {
 	return e
 }
 
-// setValue sets or deletes the attribute of a resource or node. It reuses an attribute set if no id-ref points to the set and no
-// other set would override the value. Otherwise it adds a set.
+// setValue sets or deletes the attribute of a resource or node, in its attribute sets with this tag.
 func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
+	// A new value in a set to which an id-ref points would reach other resources too.
 	editable := func(set *cib.Element) bool {
-		return set.Name() == tag && isPlainSet(set) && (r.Value == "" || !r.shared(set))
+		if set.Name() != tag || !isPlainSet(set) {
+			return false
+		}
+		return r.Value == "" || !r.isReferenced(set)
 	}
+	isOldValue := func(nvpair *cib.Element) bool { return nvpair.Get("name") == r.Name }
 	for i, set := range owner.Children() {
 		if editable(set) {
-			owner = owner.ReplaceChild(i, prune(set, func(pair *cib.Element) bool { return pair.Get("name") == r.Name }))
+			owner = owner.ReplaceChild(i, prune(set, isOldValue))
 		}
 	}
 	if r.Value == "" {
 		return owner
 	}
+
 	id := r.Resource + "-" + tag
 	if r.Resource == "" {
 		id = "nodes-" + owner.ID()
 	}
-	pair := cib.New("nvpair", "id", r.unusedID(id+"-"+r.Name), "name", r.Name, "value", r.Value)
-	set := cib.New(tag, "id", r.unusedID(id)).Append(pair)
-	changed := owner.InsertChild(0, set)
-	i := owner.IndexFunc(editable)
-	if i >= 0 {
-		changed = owner.ReplaceChild(i, owner.Children()[i].Append(pair))
+	nvpair := cib.New("nvpair", "id", r.unusedID(id+"-"+r.Name), "name", r.Name, "value", r.Value)
+	newSet := cib.New(tag, "id", r.unusedID(id)).Append(nvpair)
+	changed := owner.InsertChild(0, newSet)
+	if i := owner.IndexFunc(editable); i >= 0 { // prefer a set that exists
+		changed = owner.ReplaceChild(i, owner.Children()[i].Append(nvpair))
 	}
-	if effective.OnlySets(r.configuration, r.now).Values(changed, tag)[r.Name] != r.Value {
-		return owner.InsertChild(0, set.With("score", "INFINITY"))
+	isOverridden := effective.OnlySets(r.configuration, r.now).Values(changed, tag)[r.Name] != r.Value
+	if isOverridden {
+		return owner.InsertChild(0, newSet.With("score", "INFINITY"))
 	}
 	return changed
 }
@@ -90,11 +96,14 @@ func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
 // isPlainSet reports whether an attribute set has no rule, and is not a reference to another.
 func isPlainSet(set *cib.Element) bool { return set.Child("rule") == nil && set.Get("id-ref") == "" }
 
-// shared reports whether something refers to a set or to one of its pairs.
-func (r replay) shared(set *cib.Element) bool {
+// isReferenced reports whether something refers to a set or to one of its pairs.
+func (r replay) isReferenced(set *cib.Element) bool {
 	return slices.ContainsFunc(slices.Collect(cib.All(r.configuration)), func(e *cib.Element) bool {
 		id := e.Get("id-ref")
-		return id != "" && (id == set.ID() || set.Find(id) != nil)
+		if id == "" {
+			return false
+		}
+		return id == set.ID() || set.Find(id) != nil
 	})
 }
 

@@ -6,35 +6,40 @@ package pair
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64
-	// Splits counts the reunions before which both machines had been acting independently. A return after a reboot is no split.
+	// Splits counts the reunions before which both machines had been acting independently. A return after a reboot is
+	// no split.
 	Splits uint64
 
-	acted     bool // this daemon has finished starting: it has worked with its peer or without it
-	absent    bool // they have not been together since the last reunion
-	parted    bool // this machine has worked while cut off from its peer since then
-	peerActed bool // the peer has been heard to act on its own since then
+	hasWorked bool // this daemon has finished starting: it has worked with its peer or without it
+
+	// These describe the time since the last reunion.
+	wereSeparate   bool // the two were not together at some moment
+	workedCutOff   bool // this machine has scheduled resources while it was cut off from its peer
+	peerWorkedSolo bool // the peer has been heard to do so too
 }
 
 // After returns the counts after a decision.
 func (r Reunions) After(d Decision) Reunions {
 	f := d.Facts
-	peerActs := f.Contact != Silent && (f.PeerState.Apart() || f.PeerState == Meeting || f.PeerState == Overruled)
+	peerStateIsSolo := f.PeerState.Apart() || f.PeerState == Meeting || f.PeerState == Overruled
+	peerWorksSolo := f.Contact != Silent && peerStateIsSolo
 	together := d.State == Together && f.peerIs(Together)
+	peerWasProvenOff := d.State == Alone && r.workedCutOff && !peerWorksSolo
 	switch {
-	case d.State == Unpaired:
-	case together && r.absent, d.State == Alone && r.parted && !peerActs:
-		next := Reunions{All: r.All + 1, Splits: r.Splits, acted: true}
-		if r.peerActed && r.acted {
+	case d.State == Unpaired: // nothing changes
+	case together && r.wereSeparate, peerWasProvenOff:
+		next := Reunions{All: r.All + 1, Splits: r.Splits, hasWorked: true}
+		if r.peerWorkedSolo && r.hasWorked {
 			next.Splits++
 		}
 		return next
-	case !together:
-		r.absent = true
-		r.parted = r.parted || d.State.Apart()
-		r.acted = r.acted || r.parted || d.State == Alone
-		r.peerActed = r.peerActed || peerActs
+	case together:
+		r.hasWorked = true
 	default:
-		r.acted = true
+		r.wereSeparate = true
+		r.workedCutOff = r.workedCutOff || d.State.Apart()
+		r.hasWorked = r.hasWorked || r.workedCutOff || d.State == Alone
+		r.peerWorkedSolo = r.peerWorkedSolo || peerWorksSolo
 	}
 	return r
 }

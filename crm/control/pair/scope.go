@@ -15,18 +15,29 @@ import (
 	"systole/resources"
 )
 
-// This file limits what a machine may run while it is cut off from its peer and works on a branch, its private copy of the
-// CIB: what it already had, plus what two-node-takeover allows, minus what it must give up (rule P6).
+// This file limits what a machine may run while it is cut off from its peer. It then works on a branch, a private copy
+// of the CIB (the cluster's configuration and status). So that nothing runs on both machines, its scope is (rule P6):
+//
+//	what it ran when the branch began + what it takes over without proof - what it must give up to the peer
+//
+// A primitive is one configured resource. It runs as one instance, or as several if it is cloned.
 
-// Scope is what a machine on a branch may run (rule P6). [State.Scope] gives it for each decision. When it has changed, apply
+// Scope is what a machine on a branch may run. [State.Scope] gives it for each decision. When it has changed, apply
 // [Scope.Take] to the branch. Plan from [Scope.Input], and ask [Scope.Allows] before each operation.
 type Scope struct {
-	Self, Peer     string
-	Own            map[string]bool // the instances that were active here when the branch began; true for promoted ones
-	Takes, GivesUp Reach           // what it may start in addition to Own; what it must stop although it is in Own
-	Contested      bool            // another host answers for one of its addresses, so it gives up all that GivesUp covers
-	Vacancy        Vacancy         // free addresses that it may run whatever Takes and GivesUp say (rule P25)
+	Self, Peer string
+	Own        map[string]bool // the instances that were active here when the branch began; true for promoted ones
+	Takes      Reach           // what it may start in addition to Own
+	GivesUp    Reach           // what it must stop although it is in Own
+	Contested  bool            // another host answers for one of its addresses, so it gives up all its addresses
+	Vacancy    Vacancy         // free addresses that it may run whatever Takes and GivesUp say (rule P25)
 	Limit
+}
+
+// Limit narrows what a machine takes or gives up during the ride-out, the grace period for the peer's return.
+type Limit struct {
+	OnlyQuick  bool   // only the quick resources change machines: those that are cheap to move, such as a virtual IP
+	PeersQuick uint64 // the digest of the peer's list of them; if this machine's differs, it takes none
 }
 
 func (s Scope) Equal(other Scope) bool {
@@ -34,55 +45,151 @@ func (s Scope) Equal(other Scope) bool {
 	return sameReach && s.Vacancy == other.Vacancy && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
 }
 
-// Limit narrows what a machine takes or gives up during the ride-out, the grace period for the peer's return.
-type Limit struct {
-	OnlyQuick  bool   // only the quick resources, which have no ride-out, change machines
-	PeersQuick uint64 // the digest of the peer's quick resources; if this machine's differ, it takes none
+// Scope returns the scope in this state, given the previous one. dataWaitOver is true once the peer has had its time to
+// stop its data resources.
+func (s State) Scope(previous Scope, f Facts, dataWaitOver bool) Scope {
+	next := Scope{Self: previous.Self, Peer: previous.Peer, Own: previous.Own, Limit: f.Limit}
+	switch {
+	case s == Provisional && f.Armed && dataWaitOver:
+		next.Takes = f.Takeover
+	case s == Provisional: // no data: the peer may still be stopping it or, if this one is not armed, have newer data
+		next.Takes = min(f.Takeover, Addresses)
+	case s.givesUp():
+		next.GivesUp = f.Takeover
+		next.Contested = previous.Contested || f.LostAddressConflict
+	}
+	if s.takesVacant(f.Takeover) {
+		next.Vacancy = f.Vacancy
+	}
+	return next
 }
 
-// limited removes from the set the primitives that must wait for the end of the ride-out, and returns the set.
-func (s Scope) limited(v *effective.View, some ids) ids {
-	if !s.OnlyQuick {
-		return some
+// Allows reports whether an operation may run. Stops and monitors always may. An instance in Own may be started again,
+// and promoted if it was promoted before. Anything else must be taken over.
+func (s Scope) Allows(v *effective.View, op resources.Op) bool {
+	if !op.Action.MayActivate() {
+		return true
 	}
-	quick := division.RideOut(v, division.Pair).Quick
-	disputed := s.GivesUp == Nothing && quick.Digest() != s.PeersQuick
-	maps.DeleteFunc(some, func(id string, _ bool) bool { return disputed || !quick.Has(id) })
-	return some
+	r, configured := v.Resource(op.Instance)
+	if !configured || s.MustStop(v, op.Instance) {
+		return false
+	}
+	wasPromoted, isOwn := s.Own[op.Instance]
+	restartsOwn := isOwn && op.Action == resources.ActionStart
+	promotesOwn := wasPromoted && op.Action == resources.ActionPromote
+	return s.takesOver(v, r) || restartsOwn || promotesOwn
+}
+
+// takesOver reports whether this machine may run a primitive that it did not have.
+func (s Scope) takesOver(v *effective.View, r effective.Resource) bool {
+	inReach := s.Takes.Covers(v, r)
+	if !inReach && s.Vacancy.any() {
+		inReach = readDependencies(v).vacated(s.Vacancy, s.Self)[r.ID]
+	}
+	return inReach && s.applyLimit(v, ids{r.ID: true})[r.ID]
+}
+
+// MustStop reports whether an instance is given up.
+func (s Scope) MustStop(v *effective.View, instance string) bool {
+	r, configured := v.Resource(instance)
+	return configured && s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]
+}
+
+// Taken lists the instances that the peer may run according to the CIB, and that this machine takes.
+func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
+	movable := s.movable(readDependencies(v))
+	return slices.DeleteFunc(command.RecordOf(c, s.Peer).MayRun(), func(id string) bool {
+		r, configured := v.Resource(id)
+		return !configured || !movable[r.ID]
+	})
+}
+
+// Take returns the log entry that records the instances of [Scope.Taken] as stopped on the peer, so that the scheduler
+// starts them here.
+func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
+	taken := controller.Silenced{Node: s.Peer, Resources: s.Taken(c, effective.Read(c.Root(), now))}
+	stops := controller.Entries(taken, command.OwnEntry("", s.Self, now))[0] // one entry has all the stops
+	for i := range stops.Results {
+		stops.Results[i].Reason = "assumed to be stopped; two-node-takeover allows this without proof"
+	}
+	return stops
+}
+
+// TakeAgain is [Scope.Take] for the resources that are already promoted here when contact is lost a second time. The
+// shared log may still show them as promoted on the peer, and the scheduler would then demote them here.
+func (s Scope) TakeAgain(c *cib.CIB, takeover Reach, now time.Time) command.Entry {
+	v := effective.Read(c.Root(), now)
+	_, promoted := s.ownPrimitives(v)
+	s.Takes = takeover
+	stops := s.Take(c, now)
+	stops.Results = slices.DeleteFunc(stops.Results, func(stop command.Result) bool {
+		r, _ := v.Resource(stop.Resource) // only configured resources are taken
+		return !promoted[r.ID]
+	})
+	return stops
 }
 
 // movable returns the primitives that this machine takes.
 func (s Scope) movable(d dependencies) ids { return s.withVacated(d, d.movable(s.Takes, s.Self)) }
 
-// withVacated adds to some what may move with a free address (rule P25), and applies the Limit.
-func (s Scope) withVacated(d dependencies, some ids) ids {
-	maps.Copy(some, d.vacated(s.Vacancy, s.Self))
-	return s.limited(d.View, some)
+// withVacated adds to a set the primitives that may move with a free address (rule P25), and applies the Limit.
+func (s Scope) withVacated(d dependencies, primitives ids) ids {
+	maps.Copy(primitives, d.vacated(s.Vacancy, s.Self))
+	return s.applyLimit(d.View, primitives)
 }
 
-// Scope returns the scope in this state. It keeps Own from base. dataWaitOver is [Decision.DataWaitOver].
-func (s State) Scope(base Scope, f Facts, dataWaitOver bool) Scope {
-	contested := base.Contested || f.LostAddressConflict
-	base = Scope{Self: base.Self, Peer: base.Peer, Own: base.Own, Limit: f.Limit}
-	switch {
-	case s == Provisional && f.Armed && dataWaitOver:
-		base.Takes = f.Takeover
-	case s == Provisional:
-		base.Takes = min(f.Takeover, Addresses)
-	case s.givesUp():
-		base.GivesUp = f.Takeover
-		base.Contested = contested
-	}
-	if s.takesVacant(f.Takeover) {
-		base.Vacancy = f.Vacancy
-	}
-	return base
+// givenUp returns the primitives that must not run here: those that it leaves to the peer, and contested addresses.
+// What it has taken with a free address is exempt.
+func (s Scope) givenUp(d dependencies) ids {
+	ceded, vacated := d.ceded(s.GivesUp, s.Peer), d.vacated(s.Vacancy, s.Self)
+	givenUp := d.Where(func(r effective.Resource) bool {
+		leftToPeer := ceded[r.ID] && !vacated[r.ID]
+		contested := s.Contested && risk.Of(r.Agent()) == risk.Address && s.GivesUp.Covers(d.View, r)
+		mustRelease := contested && !s.Vacancy.Vacant.Has(r.ID)
+		return leftToPeer || mustRelease
+	})
+	return s.applyLimit(d.View, givenUp)
 }
 
-// Covers reports whether a resource is within a reach. An unmanaged one never is: its machine would not stop it.
+// applyLimit removes from a set the primitives that must wait for the end of the ride-out, and returns the set. A
+// machine takes the quick resources early only if the peer gives up the same ones (rule P17).
+func (s Scope) applyLimit(v *effective.View, primitives ids) ids {
+	if !s.OnlyQuick {
+		return primitives
+	}
+	quick := division.RideOut(v, division.Pair).Quick
+	isTaking := s.GivesUp == Nothing
+	peerDisagrees := isTaking && quick.Digest() != s.PeersQuick
+	maps.DeleteFunc(primitives, func(id string, _ bool) bool { return peerDisagrees || !quick.Has(id) })
+	return primitives
+}
+
+// ownPrimitives returns the primitives that have an instance in s.Own, and the subset whose instance was promoted.
+func (s Scope) ownPrimitives(v *effective.View) (own, promoted ids) {
+	own, promoted = ids{}, ids{}
+	for instance, wasPromoted := range s.Own {
+		r, configured := v.Resource(instance)
+		if !configured {
+			continue
+		}
+		own[r.ID] = true
+		if wasPromoted {
+			promoted[r.ID] = true
+		}
+	}
+	return own, promoted
+}
+
+// Covers reports whether a resource is within a reach, a value of the option two-node-takeover. An unmanaged resource
+// never is, because its machine would not stop it.
 func (r Reach) Covers(v *effective.View, rsc effective.Resource) bool {
-	ofThatKind := r == Everything || r == Addresses && !risk.MayShareData(v, rsc)
-	return ofThatKind && managed(v, rsc)
+	switch r {
+	case Everything:
+		return managed(v, rsc)
+	case Addresses:
+		return !risk.MayShareData(v, rsc) && managed(v, rsc)
+	}
+	return false
 }
 
 // LeavesOut reports whether a managed primitive is beyond a reach.
@@ -94,83 +201,4 @@ func (r Reach) LeavesOut(v *effective.View) bool {
 
 func managed(v *effective.View, r effective.Resource) bool {
 	return effective.Managed(v.Meta(r), v.Options().All())
-}
-
-// Allows reports whether an operation may run.
-func (s Scope) Allows(v *effective.View, op resources.Op) bool {
-	r, configured := v.Resource(op.Instance)
-	promoted, own := s.Own[op.Instance]
-	switch {
-	case !op.Action.MayActivate():
-		return true
-	case !configured, s.MustStop(v, op.Instance):
-		return false
-	}
-	covered := s.Takes.Covers(v, r) || (s.Vacancy.Vacant != "" && readDependencies(v).vacated(s.Vacancy, s.Self)[r.ID])
-	takes := covered && s.limited(v, ids{r.ID: true})[r.ID]
-	return takes || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
-}
-
-// MustStop reports whether an instance is given up.
-func (s Scope) MustStop(v *effective.View, instance string) bool {
-	r, configured := v.Resource(instance)
-	return configured && s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]
-}
-
-// Taken lists the resources that the peer may run according to the CIB, and that this machine takes.
-func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
-	movable := s.movable(readDependencies(v))
-	return slices.DeleteFunc(command.RecordOf(c, s.Peer).MayRun(), func(id string) bool {
-		r, configured := v.Resource(id)
-		return !configured || !movable[r.ID]
-	})
-}
-
-// Take returns the log entry that records the resources of [Scope.Taken] as stopped on the peer.
-func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
-	taken := controller.Silenced{Node: s.Peer, Resources: s.Taken(c, effective.Read(c.Root(), now))}
-	stops := controller.Entries(taken, command.OwnEntry("", s.Self, now))[0]
-	for i := range stops.Results {
-		stops.Results[i].Reason = "assumed to be stopped; two-node-takeover allows this without proof"
-	}
-	return stops
-}
-
-// TakeAgain is [Scope.Take] for the resources that are already promoted here when contact is lost a second time. The shared log
-// may still show them as promoted on the peer, and the scheduler would then demote them here.
-func (s Scope) TakeAgain(c *cib.CIB, takeover Reach, now time.Time) command.Entry {
-	v := effective.Read(c.Root(), now)
-	_, promoted := s.primitives(v)
-	s.Takes = takeover
-	stops := s.Take(c, now)
-	stops.Results = slices.DeleteFunc(stops.Results, func(stop command.Result) bool {
-		r, _ := v.Resource(stop.Resource) // only configured resources are taken
-		return !promoted[r.ID]
-	})
-	return stops
-}
-
-// givenUp returns the primitives that must not run here.
-func (s Scope) givenUp(d dependencies) ids {
-	ceded, vacated := d.ceded(s.GivesUp, s.Peer), d.vacated(s.Vacancy, s.Self)
-	all := d.Where(func(r effective.Resource) bool {
-		contested := s.Contested && risk.Of(r.Agent()) == risk.Address && s.GivesUp.Covers(d.View, r)
-		return (ceded[r.ID] && !vacated[r.ID]) || (contested && !s.Vacancy.Vacant.Has(r.ID))
-	})
-	return s.limited(d.View, all)
-}
-
-// primitives returns the primitives that have an instance in s.Own, and the subset whose instance was promoted.
-func (s Scope) primitives(v *effective.View) (own, promoted ids) {
-	own, promoted = ids{}, ids{}
-	for instance, was := range s.Own {
-		r, configured := v.Resource(instance)
-		if configured {
-			own[r.ID] = true
-		}
-		if configured && was {
-			promoted[r.ID] = true
-		}
-	}
-	return own, promoted
 }

@@ -30,16 +30,21 @@ func (r Reach) String() string { return reachNames[r] }
 
 // Settings are the options that a pair goes by.
 type Settings struct {
-	Fencing                      bool // stonith-enabled
-	Takeover                     Reach
-	TieBreakers                  []string      // third hosts to ping
-	Deadline                     time.Duration // takeover-deadline; 0 unless two-node-takeover is everything
-	Delay                        time.Duration // how long each machine leaves the other to cut its power
-	DeviceDelay, PeerDeviceDelay time.Duration // how long the devices wait before they fence the peer, and this machine
-	DeviceTimeout                time.Duration // the longest that a device may take to fence either machine
-	UsesSBD                      bool          // a fence device writes to a shared disk (sbd)
-	FailoverMayBeBlocked         bool          // services may be unable to move: a node is in standby or maintenance, or its mirror is outdated
-	Until                        time.Time     // when a rule about the date changes an option; zero for never
+	Fencing     bool          // stonith-enabled
+	Takeover    Reach         // two-node-takeover
+	TieBreakers []string      // third hosts that a machine pings to test its own network
+	Deadline    time.Duration // takeover-deadline; 0 unless two-node-takeover is everything
+
+	// These set the turns in which the two may fence each other.
+	Delay           time.Duration // how long each machine leaves the other to cut its power
+	DeviceDelay     time.Duration // how long the devices wait before they fence the peer
+	PeerDeviceDelay time.Duration // how long they wait before they fence this machine
+	DeviceTimeout   time.Duration // the longest that a device may take to fence either machine
+	UsesSBD         bool          // a fence device writes to a shared disk
+
+	// FailoverMayBeBlocked is true if a node is in standby or maintenance, or its DRBD mirror is outdated.
+	FailoverMayBeBlocked bool
+	Until                time.Time // when a rule about the date changes an option; zero for never
 }
 
 // defaultDelay is longer than a management controller needs to cut the power.
@@ -47,8 +52,11 @@ const defaultDelay = 5 * time.Second
 
 // Read returns the settings. A value of two-node-takeover that is not known means fenced.
 func Read(o options.Options) Settings {
-	s := Settings{Fencing: o.Fencing(), Delay: cmp.Or(o.Span("priority-fencing-delay"), defaultDelay),
-		TieBreakers: strings.Fields(strings.ReplaceAll(o.Text("two-node-tiebreaker"), ",", " "))}
+	s := Settings{
+		Fencing:     o.Fencing(),
+		Delay:       cmp.Or(o.Span("priority-fencing-delay"), defaultDelay),
+		TieBreakers: strings.Fields(strings.ReplaceAll(o.Text("two-node-tiebreaker"), ",", " ")),
+	}
 	for reach, name := range reachNames {
 		if strings.EqualFold(o.Text("two-node-takeover"), name) {
 			s.Takeover = Reach(reach)
@@ -60,7 +68,8 @@ func Read(o options.Options) Settings {
 	return s
 }
 
-// Configure is [Read] adjusted for the nodes' current state. For example, maintenance mode disables fencing and takeovers.
+// Configure is [Read] adjusted for the nodes' current state. For example, maintenance mode disables fencing and
+// takeovers.
 func Configure(root *cib.Element, now time.Time) Settings {
 	configuration := root.Child("configuration")
 	o := options.Read(configuration, now)
@@ -96,7 +105,8 @@ func (s Settings) withNodeInMaintenance() Settings {
 	return s
 }
 
-// readNodes returns the nodes' attributes. It skips the resources, which may be thousands, so that no heartbeat is late.
+// readNodes returns the nodes' attributes. It skips the resources, which may be thousands, so that no heartbeat is
+// late.
 func readNodes(root *cib.Element, now time.Time) []effective.Attributes {
 	configuration := root.Child("configuration")
 	nodes := configuration.WithChildren(slices.Collect(configuration.Each("nodes"))...)
