@@ -15,7 +15,7 @@ import (
 type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared
-	RideOut     lease.Reprieve `json:"Reprieve"`
+	RideOut     lease.RideOutSpec `json:"Reprieve"`
 	Deferrable  lease.Primitives
 }
 

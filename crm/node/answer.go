@@ -107,7 +107,7 @@ func (h *heartbeater) learnAnswered() {
 		return
 	}
 	if at, ok := h.store.Answered(h.term); ok {
-		h.detector.Answered(at)
+		h.detector.SetLastOlderAnswer(at)
 	}
 }
 

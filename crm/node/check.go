@@ -117,7 +117,7 @@ func (w watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // check sends full-sized packets to a node and back. It uses new connections, because a firewall may block only those.
-func (c *tcpChecker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Trouble) {
+func (c *tcpChecker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Fault) {
 	a, err := c.exchange(ctx, node, within, checkMessage{Within: within * 3 / 4})
 	switch {
 	case err != nil:
@@ -125,7 +125,7 @@ func (c *tcpChecker) check(ctx context.Context, node string, within time.Duratio
 	case a.NoWayBack:
 		return a, lease.NoWayBack
 	}
-	return a, lease.NoTrouble
+	return a, lease.NoFault
 }
 
 // exchange sends one checkMessage over a new connection. An HTTP error still shows that TCP works.

@@ -54,7 +54,7 @@ func TestUnmanagedStaysBehind(t *testing.T) {
 					t.Fatal(r)
 				}
 				c.until("settled", c.settled)
-				c.until("the node has promised to keep it", func() bool { return n.permit.Policy().Keeps() })
+				c.until("the node has promised to keep it", func() bool { return n.permit.Policy().KeepsAll() })
 				if _, err := n.Host().Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "unmanaged resources (r1)") {
 					t.Errorf("leaving for good: %v", err)
 				}

@@ -145,7 +145,7 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 // writeDeferredEvents commits the events that arose while there was no DC, such as a cancelled fencing or a short outage.
 func (f *fences) writeDeferredEvents(ctx context.Context) {
 	for batch := range f.deferredEvents.Batches(ctx) {
-		deadline := f.clock() + f.timing.Patience // wait for the peer: an event written without it would stay on this node
+		deadline := f.clock() + f.timing.NoProgressTimeout // wait for the peer: an event written without it would stay on this node
 		wake.Until(ctx, f.timing.Beat, func() bool { return !f.mode().Disconnected || f.clock() > deadline })
 		e := f.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, batch

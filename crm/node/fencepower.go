@@ -69,7 +69,7 @@ func (f *fences) watchPower(ctx context.Context, node string) {
 	if f.awaitOff(ctx, node) {
 		f.heartbeater.update(func() {
 			if f.heartbeater.detector != nil {
-				f.heartbeater.detector.SeenOff(node)
+				f.heartbeater.detector.NotePoweredOff(node)
 			}
 		})
 	}

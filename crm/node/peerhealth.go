@@ -32,13 +32,13 @@ func (h *heartbeater) checkHealth() {
 	for _, name := range peers {
 		h.health.Observe(name, h.store.Replication(h.dc.Term, name))
 		if h.checker.requestsFail(name) {
-			h.health.Suspect(name)
+			h.health.RequestCheck(name)
 		}
-		if h.health.Due(now, name) {
+		if h.health.BeginCheck(now, name) {
 			h.check(name)
 		}
 	}
-	h.health.Stalls(h.store.RidesOutStall())
+	h.health.SetOwnDiskStalls(h.store.RidesOutStall())
 	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.permit.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
 		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
@@ -47,7 +47,7 @@ func (h *heartbeater) checkHealth() {
 		return
 	}
 	for _, name := range peers { // also for silent nodes: a node is found to be flapping during an absence
-		h.detector.Stands(name, h.health.Standing(now, name))
+		h.detector.SetVerdict(name, h.health.Verdict(now, name))
 	}
 }
 
@@ -57,8 +57,8 @@ func (h *heartbeater) check(node string) {
 	h.workers.Go(func() {
 		a, found := h.checker.check(h.runCtx, node, h.timing.CheckWithin())
 		h.update(func() {
-			if health.Checked(node, found) && a.Idle && health == h.health && h.detector != nil {
-				h.detector.Idle(node, a.Incarnation)
+			if health.EndCheck(node, found) && a.Idle && health == h.health && h.detector != nil {
+				h.detector.NoteIdleRun(node, a.Incarnation)
 			}
 		})
 	})
@@ -75,9 +75,9 @@ func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
 	}
 	if h.expected[b.Node].gone { // a returning node should not have to wait for the next checkHealth
 		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
-		h.health.Gone(b.Node)
+		h.health.ForgetAbsences(b.Node)
 	}
-	h.detector.Stands(b.Node, h.health.Standing(now, b.Node))
+	h.detector.SetVerdict(b.Node, h.health.Verdict(now, b.Node))
 }
 
 // postConditions reports to the controller what has changed about the nodes' leases and disks.
@@ -105,8 +105,8 @@ func (h *heartbeater) troubleOf(node string) (string, time.Duration) {
 	if h.health == nil || node == h.name {
 		return "", 0
 	}
-	kind, lasted := h.health.Trouble(h.clock(), node)
-	if kind == lease.NoTrouble {
+	kind, lasted := h.health.Fault(h.clock(), node)
+	if kind == lease.NoFault {
 		return "", 0
 	}
 	addr := h.fabric.Peer(node).Addr()

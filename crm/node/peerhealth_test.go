@@ -70,7 +70,7 @@ func TestNodeThatTakesNoLogIsLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		took := c.until("r1 runs elsewhere", func() bool { w := c.world.where("r1"); return len(w) == 1 && w[0] != n.name })
-		if maxWait := halfSecond().Patience; took < maxWait || took > maxWait+time.Second || !c.warns("cannot store the log") {
+		if maxWait := halfSecond().NoProgressTimeout; took < maxWait || took > maxWait+time.Second || !c.warns("cannot store the log") {
 			t.Errorf("moved after %v, want after %v and with a warning", took, maxWait)
 		}
 		c.neverTwice()
@@ -133,7 +133,7 @@ func TestCheckOfAnEarlierRelease(t *testing.T) {
 		for _, defect := range []fabric.Defect{"", fabric.SmallPackets, ""} {
 			net.Impair("b:1", defect)
 			answer, found := c.check(t.Context(), "b", time.Second)
-			if fails := defect != ""; (found != lease.NoTrouble) != fails || c.requestsFail("b") != fails || answer.Idle {
+			if fails := defect != ""; (found != lease.NoFault) != fails || c.requestsFail("b") != fails || answer.Idle {
 				t.Errorf("with the defect %q: found %d, suspected %v, idle %v", defect, found, c.requestsFail("b"), answer.Idle)
 			}
 		}

@@ -103,15 +103,15 @@ func (h *host) stalls(node string, applied uint64) bool {
 	a := h.probation.of(node)
 	term := h.store.DC().Term
 	log := h.store.Replication(term, node)
-	loadsSnapshot := log.Stuck > h.clock()
-	catchesUp := !log.Complete && applied > a.applied
+	loadsSnapshot := log.LogOwedSince > h.clock()
+	catchesUp := !log.HasWholeLog && applied > a.applied
 	if a.term != term || loadsSnapshot || catchesUp {
 		a.term = term
 		a.applied = applied
 		a.advanced = time.Now()
 		h.probation.set(node, a)
 	}
-	return time.Since(a.advanced) > h.timing.Patience
+	return time.Since(a.advanced) > h.timing.NoProgressTimeout
 }
 
 // mayEvict reports whether a node is new, and is known to run nothing.

@@ -93,7 +93,7 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 // proofDue returns how long the DC waits for a silent node: its grace period and, without fencing, the time it needs to stop.
 func proofDue(c *cib.CIB, name string) time.Duration {
 	r := command.RecordOf(c, name).Promise
-	if optionsOf(c).Fencing() || !r.Policy.Proves() {
+	if optionsOf(c).Fencing() || !r.Policy.StopsAll() {
 		return r.RideOut.Span
 	}
 	return lease.Stretch(r.Restart+r.RideOut.Span) + r.GiveUp

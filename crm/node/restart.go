@@ -99,7 +99,7 @@ func (d *departure) nothingToLose() bool {
 	}
 	span := d.timing.DetectWithin
 	endedLongAgo := d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span
-	return endedLongAgo && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().Proves())
+	return endedLongAgo && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().StopsAll())
 }
 
 // RestartBlocker says what a restart is waiting for, as far as this node knows.

@@ -385,7 +385,7 @@ func TestMaintenanceWakesNoAddressThatIsStopping(t *testing.T) {
 		c.world.change(func() { c.world.slow = 2 * rideOut })
 		c.cutFor(time.Second, n)
 		c.configure("crm_config", `<cluster_property_set id="m"><nvpair id="m-m" name="maintenance-mode" value="true"/></cluster_property_set>`)
-		c.until("the new promise is in force", func() bool { return n.permit.Policy().Keeps() })
+		c.until("the new promise is in force", func() bool { return n.permit.Policy().KeepsAll() })
 		if c.world.count("stop vip "+n.name) == 0 {
 			t.Error("the guard is open, and the address is still there")
 		}

@@ -34,7 +34,7 @@ func TestDiskErrorGetsNoRideOut(t *testing.T) {
 		c.holder("r1").disk.Fill(true)
 		c.stallDisks()
 		took := c.until("r1 runs elsewhere", func() bool { return c.world.count("start r1 b")+c.world.count("start r1 c") > 0 })
-		if took > halfSecond().Patience+time.Second {
+		if took > halfSecond().NoProgressTimeout+time.Second {
 			t.Errorf("r1 moved after %v", took)
 		}
 	})

@@ -100,7 +100,7 @@ func TestStalledDCStaysIfOthersCannotWrite(t *testing.T) {
 
 // The node reports the stop at the end of its lease before it is missed, and the plan prefers it.
 func TestResourceLeavesANodeThatIsGivenUp(t *testing.T) {
-	for rideOut, maxWait := range map[string]time.Duration{"0": halfSecond().Patience, "6s": lease.StallPatience} {
+	for rideOut, maxWait := range map[string]time.Duration{"0": halfSecond().NoProgressTimeout, "6s": lease.DiskStallTimeout} {
 		t.Run(rideOut, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := growOnDisks(t, 3, rideOut)

@@ -210,7 +210,7 @@ var pairMutants = []mutant{
 	{name: "a repair waits for the peer's disk", test: "crm/node.TestRestartBesideAStalledStandby",
 		edits: []edit{{"crm/control/pair/machine.go", ":= o.UnrecordedFailure", ":= false"}}},
 	{name: "a disk may stall for ever", test: "crm/control/pair.TestStalledDisk",
-		edits: []edit{{"crm/control/pair/rideout.go", " && s.lasted < lease.StallPatience", ""}}},
+		edits: []edit{{"crm/control/pair/rideout.go", " && s.lasted < lease.DiskStallTimeout", ""}}},
 
 	{name: "a guest that is leaving is its own", test: "crm/node.TestSourceRestartsAfterThePairHasParted",
 		edits: []edit{{"crm/node/pairloop/own.go", "!mayHaveLeft", "(true || mayHaveLeft)"}}},

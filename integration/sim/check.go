@@ -176,5 +176,5 @@ func stops(c *cib.CIB, node string) bool {
 	}
 	o := options.Read(c.Configuration(), time.Now())
 	p, err := lease.ParsePolicy(o.NoQuorumPolicy())
-	return err == nil && !o.Maintenance() && promised == p.String() && p.Proves()
+	return err == nil && !o.Maintenance() && promised == p.String() && p.StopsAll()
 }

@@ -179,5 +179,5 @@ func (m *machine) hasIdleExcuse() bool {
 
 func (m *machine) keepsRunning() bool {
 	kept, _ := m.run.kept.Load()
-	return kept.Policy.Keeps()
+	return kept.Policy.KeepsAll()
 }

@@ -22,7 +22,7 @@ func TestProofComesAfterTheLease(t *testing.T) {
 	}
 }
 
-var rideOuts = []Reprieve{{}, {time.Second, "a"}, {time.Second, "a b"}, {4 * time.Second, ""}, {4 * time.Second, "b"}}
+var rideOuts = []RideOutSpec{{}, {time.Second, "a"}, {time.Second, "a b"}, {4 * time.Second, ""}, {4 * time.Second, "b"}}
 
 type world struct {
 	rng   *rand.Rand
@@ -93,13 +93,13 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 				w.node.Request(rideOuts[w.rng.IntN(len(rideOuts))])
 			}
 			if w.rng.IntN(60) == 0 {
-				rideOut := w.node.Reprieve()
+				rideOut := w.node.RideOut()
 				w.inc++
 				end, usual, act := w.node.End(), w.node.Usual(), w.node.Policy()
 				timings["n"] = draw()
 				w.node = NewNodeLease(timings["n"], "n", w.inc, stopping)
 				w.node.Adopt(end, usual, act)
-				w.node.AdoptReprieve(rideOut)
+				w.node.AdoptRideOut(rideOut)
 			}
 			b := w.node.Beat(now, 1)
 			w.send("x", b)
@@ -143,7 +143,7 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 					t.Fatalf("seed %d: lapsed at %v, but the lease lasts", seed, w.now)
 				}
 				for _, r := range rideOuts {
-					if own := w.node.Reprieve(); r.Quick.Digest() == w.cib.RideOut.Quick && own.Span > 0 && own.Quick.Union(r.Quick) != own.Quick {
+					if own := w.node.RideOut(); r.Quick.Digest() == w.cib.RideOut.Quick && own.Span > 0 && own.Quick.Union(r.Quick) != own.Quick {
 						t.Fatalf("seed %d: %q may move at %v, but the node stops only %q", seed, r.Quick, w.now, own.Quick)
 					}
 				}
@@ -152,11 +152,11 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 			case NodeReady:
 				commits = append(commits, func() { w.gone = false })
 			case NodeProven:
-				ended := time.Duration(float64(w.node.End()+w.node.Reprieve().Span-hour) / rates["n"]) // real
+				ended := time.Duration(float64(w.node.End()+w.node.RideOut().Span-hour) / rates["n"]) // real
 				if w.now < ended+GuardGiveUp*10/11 {
 					t.Fatalf("seed %d: proven at %v, the ride-out ended at %v", seed, w.now, ended)
 				}
-				if !w.node.Policy().Proves() {
+				if !w.node.Policy().StopsAll() {
 					t.Fatalf("seed %d: proven at %v, but the node acts on %v", seed, w.now, w.node.Policy())
 				}
 				commits = append(commits, func() { w.gone = true })

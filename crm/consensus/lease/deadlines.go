@@ -21,7 +21,7 @@ func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	suspectAt, leaseEnd := d.silence(name, n)
 	lostAt := d.lostAt(n, suspectAt)
 	lapsedAt := leaseEnd + d.timing.GiveUp
-	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.Proves()
+	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.StopsAll()
 	if hasQuick && n.verdict == Broken && !d.fencing { // report lapsed before lost, or the quick resources would wait for the ride-out
 		lostAt = max(lostAt, lapsedAt+1)
 	}
@@ -34,7 +34,7 @@ func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 		}
 		return deadline{lostAt, lost, NodeLost}, true
 	case suspect, lapsed:
-		if n.state == suspect && n.record.Policy.Proves() && lapsedAt < lostAt {
+		if n.state == suspect && n.record.Policy.StopsAll() && lapsedAt < lostAt {
 			return deadline{lapsedAt, lapsed, NodeLapsed}, true
 		}
 		return deadline{lostAt, lost, NodeLost}, true
@@ -94,15 +94,15 @@ func (d *Detector) giveUp(n *trackedNode) time.Duration {
 	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
-// WriteOff sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced anyway.
-func (d *Detector) WriteOff(node string, off bool) {
+// SkipRideOut sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced anyway.
+func (d *Detector) SkipRideOut(node string, off bool) {
 	if n := d.nodes[node]; n != nil {
 		n.writtenOff = off
 	}
 }
 
-// SeenOff ends the wait for a suspect node, because its fence device says that it has no power. That is no proof.
-func (d *Detector) SeenOff(node string) {
+// NotePoweredOff ends the wait for a suspect node, because its fence device says that it has no power. That is no proof.
+func (d *Detector) NotePoweredOff(node string) {
 	if n := d.nodes[node]; n != nil && n.state.ridesOut() {
 		n.seenOff = true
 	}
@@ -123,7 +123,7 @@ func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, v
 		return nil, false
 	}
 	if n.stopping.limit == 0 {
-		n.stopping.limit = now + max(d.giveUp(n), b.Record.GiveUp) + d.timing.Patience
+		n.stopping.limit = now + max(d.giveUp(n), b.Record.GiveUp) + d.timing.NoProgressTimeout
 	}
 	n.stopping.until = min(now+2*d.timing.DetectWithin, n.stopping.limit)
 	return nil, false

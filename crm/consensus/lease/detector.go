@@ -80,9 +80,9 @@ type trackedNode struct {
 	fencedRun           uint64        // the last incarnation that was ended by fencing
 	ended               uint64        // the newest incarnation that had been heard when it was fenced
 	state               nodeState
-	acknowledged        bool     // a beat has acknowledged the term; until then a beat may be older than an earlier DC's grant
-	verdict             Standing // of Health
-	writtenOff, seenOff bool     // either one cuts the ride-out short
+	acknowledged        bool    // a beat has acknowledged the term; until then a beat may be older than an earlier DC's grant
+	verdict             Verdict // of Health
+	writtenOff, seenOff bool    // either one cuts the ride-out short
 	stopping            stopNotice
 	losses              int           // how often the node was missed in this term
 	recordBy            time.Duration // when the CIB must show the fencing that made the state fenced; 0 if there is none
@@ -113,9 +113,9 @@ func NewDetector(t Timing, dc string, term uint64, elected time.Duration, former
 	return &Detector{timing: t, dc: dc, term: term, elected: elected, former: former, lastTick: elected, nodes: make(map[string]*trackedNode)}
 }
 
-// Answered says that after this instant no majority of the voters answered an earlier leader ([Leader.Former]).
+// LastAnswerBefore says that after this instant no majority of the voters answered an earlier leader ([Leader.LastOlderAnswer]).
 // So the lease of the former DC's own services began before it.
-func (d *Detector) Answered(at time.Duration) { d.answered, d.answeredKnown = at, true }
+func (d *Detector) SetLastOlderAnswer(at time.Duration) { d.answered, d.answeredKnown = at, true }
 
 // Expect sets what the CIB says about a node. Call it at the start and whenever the CIB changes. r is the node's committed
 // record. gone means that the node runs nothing: it has left, or it is proved silent. Nobody waits for such a node, and it gets
@@ -137,12 +137,12 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 	}
 }
 
-// Fencing sets whether only fencing proves that a lost node is silent (stonith-enabled). Then the end of its lease
+// SetFencing sets whether only fencing proves that a lost node is silent (stonith-enabled). Then the end of its lease
 // is not reported, and a lost node that is stopping its services gets time for that (rule R5).
-func (d *Detector) Fencing(on bool) { d.fencing = on }
+func (d *Detector) SetFencing(on bool) { d.fencing = on }
 
 // proves reports whether the end of the node's lease will prove that the node is silent.
-func (d *Detector) proves(n *trackedNode) bool { return !d.fencing && n.record.Policy.Proves() }
+func (d *Detector) proves(n *trackedNode) bool { return !d.fencing && n.record.Policy.StopsAll() }
 
 // Forget drops a node that was removed from the cluster.
 func (d *Detector) Forget(node string) {
@@ -177,16 +177,16 @@ func (d *Detector) Ignores(node string, incarnation uint64) bool {
 	return n != nil && (incarnation <= n.fencedRun || incarnation < n.beat.Incarnation)
 }
 
-// Idle records that a check has found an ignored run of a node's daemon alive and running nothing, so its beats are not
+// NoteIdleRun records that a check has found an ignored run of a node's daemon alive and running nothing, so its beats are not
 // stragglers. They count again if the CIB has the node as gone, unless this very run was fenced (rule W4).
-func (d *Detector) Idle(node string, incarnation uint64) {
+func (d *Detector) NoteIdleRun(node string, incarnation uint64) {
 	if n := d.nodes[node]; d.Ignores(node, incarnation) && n.gone && incarnation != n.ended {
 		n.fencedRun, n.beat = min(n.fencedRun, incarnation-1), Beat{}
 	}
 }
 
-// Stands records the verdict of [Health] about a node. Until the first call it is [Working].
-func (d *Detector) Stands(node string, s Standing) {
+// SetVerdict records the verdict of [Health] about a node. Until the first call it is [Working].
+func (d *Detector) SetVerdict(node string, s Verdict) {
 	if n := d.nodes[node]; n != nil {
 		n.verdict = s
 	}
@@ -231,7 +231,7 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		return nil, false
 	case !hears:
 		return Hello{DC: d.dc, Term: d.term}, valid
-	case n.verdict == Broken, n.verdict == Untried && n.gone && n.state != ready: // rules W2 and W3
+	case n.verdict == Broken, n.verdict == Untested && n.gone && n.state != ready: // rules W2 and W3
 		return nil, false
 	}
 	if n.state != ready {

@@ -107,7 +107,7 @@ func TestDetectorLoss(t *testing.T) {
 		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, ms + D, ms + D + G},
 		{"never heard", "", func(d *dcTest) {}, D, D + G},
 		{"the DC before", "n", func(d *dcTest) {}, F + G, F + G},
-		{"the DC before, to be fenced", "n", func(d *dcTest) { d.Fencing(true) }, D - derive(proportionalUpTo).Promise, 0},
+		{"the DC before, to be fenced", "n", func(d *dcTest) { d.SetFencing(true) }, D - derive(proportionalUpTo).Promise, 0},
 		{"the DC before, heard since", "n", func(d *dcTest) { d.beat(hour+100*ms, 7, stopping) }, 100*ms + D, 100*ms + D + G},
 		{"freeze proves nothing", "", func(d *dcTest) { d.Expect("n", frozen, false); d.beat(hour+100*ms, 7, frozen) }, 100*ms + D, 0},
 		{"a longer give-up", "", func(d *dcTest) { d.Expect("n", Record{Policy: PolicyStop, GiveUp: time.Second}, false) }, D, D + time.Second},
@@ -349,7 +349,7 @@ func TestDetectorAfterProof(t *testing.T) {
 // fenced is ready again.
 func TestDetectorWithFencing(t *testing.T) {
 	d := newDCTest(t, "")
-	d.Fencing(true)
+	d.SetFencing(true)
 	d.beat(hour, 7, stopping)
 	if got := d.run(hour, hour+time.Minute); got["lost"] == 0 || got["proven"] != 0 {
 		t.Errorf("findings: %v, want lost and not proven", got)
@@ -363,10 +363,10 @@ func TestDetectorWithFencing(t *testing.T) {
 	d.want(d.kinds(hour+time.Minute), "ready")
 
 	d = newDCTest(t, "")
-	d.Fencing(true)
+	d.SetFencing(true)
 	d.beat(hour, 7, stopping)
 	d.run(hour, hour+time.Minute)
-	d.Fencing(false)
+	d.SetFencing(false)
 	if got := d.run(hour+time.Minute, hour+2*time.Minute); got["proven"] == 0 {
 		t.Errorf("findings after fencing was switched off: %v, want proven", got)
 	}
@@ -395,7 +395,7 @@ func TestDetectorFenced(t *testing.T) {
 // A fencing that was ordered in an earlier term may end in this one. The controller knows nothing of it and never records it.
 func TestDetectorForgetsAFencingThatIsNotRecorded(t *testing.T) {
 	d := newDCTest(t, "")
-	d.Fencing(true)
+	d.SetFencing(true)
 	d.beat(hour, 7, stopping)
 	d.kinds(hour)
 	d.Fenced("n", 1)
@@ -483,10 +483,10 @@ func TestDetectorRestartGrantIsGivenBack(t *testing.T) {
 func TestDetectorBeatsWithoutWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		term    uint64
-		verdict Standing
+		verdict Verdict
 	}{"never hears the DC": {0, Working}, "broken": {7, Broken}} {
 		d := newDCTest(t, "")
-		d.Stands("n", c.verdict)
+		d.SetVerdict("n", c.verdict)
 		var output []string
 		for now := hour; now <= hour+d.timing.DetectWithin+d.timing.GiveUp; now += ms {
 			if m, _ := d.beat(now, c.term, stopping); m != nil && m != (Hello{DC: "x", Term: 7}) {
@@ -501,16 +501,16 @@ func TestDetectorBeatsWithoutWork(t *testing.T) {
 // Rule W3: a node that is gone must show that it works. One that is there keeps its lease meanwhile.
 func TestDetectorUntriedNode(t *testing.T) {
 	d := newDCTest(t, "")
-	d.Stands("n", Untried)
+	d.SetVerdict("n", Untested)
 	if _, ok := d.beat(hour, 7, stopping); !ok {
 		t.Error("a node that is there gets no lease")
 	}
 	d = newDCTest(t, "")
 	d.Expect("n", stopping, true)
-	d.Stands("n", Untried)
+	d.SetVerdict("n", Untested)
 	d.beat(hour, 7, stopping)
 	d.want(d.kinds(hour))
-	d.Stands("n", Working)
+	d.SetVerdict("n", Working)
 	d.beat(hour+ms, 7, stopping)
 	d.want(d.kinds(hour+ms), "ready")
 }
@@ -522,7 +522,7 @@ func TestDetectorIdleAfterFencing(t *testing.T) {
 	d.kinds(hour)
 	d.Fenced("n", 99)
 	idle := func(run uint64) []string {
-		d.Idle("n", run)
+		d.NoteIdleRun("n", run)
 		d.seq++
 		d.Beat(hour, Beat{Node: "n", Incarnation: run, Seq: d.seq, Term: 7, Record: stopping}, true)
 		return d.kinds(hour)

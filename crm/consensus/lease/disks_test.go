@@ -23,7 +23,7 @@ func TestBrokenNodeLapsesBeforeItIsLost(t *testing.T) {
 	timing := Default()
 	d := NewDetector(timing, "a", 1, 0, "")
 	d.Expect("b", Record{Policy: PolicyStop, RideOut: RideOut{Supported: true, Span: 6 * time.Second, Quick: 1}}, false)
-	d.Stands("b", Broken)
+	d.SetVerdict("b", Broken)
 	var got []EventKind
 	for now := time.Duration(0); now < 2*timing.DetectWithin; now += timing.Beat {
 		for _, e := range d.Tick(now) {

@@ -62,5 +62,5 @@ func (h *Health) judgeFlapping(now time.Duration, voters quorum.Voters, works fu
 	}
 }
 
-// Gone forgets the absences of a node whose resources were taken over. One that flaps must still become steady first.
-func (h *Health) Gone(node string) { h.node(node).absences = Absences{} }
+// ForgetAbsences forgets the absences of a node whose resources were taken over. One that flaps must still become steady first.
+func (h *Health) ForgetAbsences(node string) { h.node(node).absences = Absences{} }

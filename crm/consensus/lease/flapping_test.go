@@ -35,11 +35,11 @@ func TestNodeThatIsMostlyAbsentIsBroken(t *testing.T) {
 		}
 		w.ails["b"] = ailment{}
 		w.run(steadyFor - time.Second)
-		if got := w.Standing(w.now, "b"); (got == Broken) != c.broken {
+		if got := w.Verdict(w.now, "b"); (got == Broken) != c.broken {
 			t.Errorf("%s: the standing soon after the repair is %v", c.name, got)
 		}
 		w.run(2 * time.Second)
-		if got := w.Standing(w.now, "b"); got != Working {
+		if got := w.Verdict(w.now, "b"); got != Working {
 			t.Errorf("%s: the standing after the repair is %v", c.name, got)
 		}
 	}
@@ -84,7 +84,7 @@ func TestFlappingNodeIsBetterThanNone(t *testing.T) {
 	w := newWard("a", "b", "c")
 	w.flap(func() { w.without("b") })
 	w.without("c")
-	if got := w.Standing(w.now, "b"); !w.broken["b"] || got != Working {
+	if got := w.Verdict(w.now, "b"); !w.broken["b"] || got != Working {
 		t.Errorf("b was broken: %v; its standing is now %v", w.broken["b"], got)
 	}
 }

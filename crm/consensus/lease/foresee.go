@@ -10,7 +10,7 @@ func Foresee(t Timing, r Record, fencing, isDC bool) (events []Event) {
 	if isDC {
 		d = NewDetector(t, "dc", 1, t.DetectWithin, node)
 	}
-	d.Fencing(fencing)
+	d.SetFencing(fencing)
 	d.Expect(node, r, false)
 	var now time.Duration
 	for next, ok := d.Next(); ok; next, ok = d.Next() {

@@ -79,7 +79,7 @@ func former(seed uint64, without string) (late, gain time.Duration) {
 				if term == 7 && now >= cut[v] || !conscience[v].Heard(clocks[v](), name, term, timing.Promise) {
 					return
 				}
-				last := conscience[v].Answered(term)
+				last := conscience[v].LastAnswerBefore(term)
 				if without == noStart && last == started[v] {
 					last = 0
 				}
@@ -89,7 +89,7 @@ func former(seed uint64, without string) (late, gain time.Duration) {
 				since := clocks[v]() - last
 				fly(name, func() {
 					leader.Granted(v, term, sent)
-					leader.Told(v, term, clocks[name]()-since)
+					leader.NoteOlderAnswer(v, term, clocks[name]()-since)
 				})
 			})
 		}
@@ -125,13 +125,13 @@ func former(seed uint64, without string) (late, gain time.Duration) {
 		if !elected {
 			continue
 		}
-		y.Told("y", 8, conscience["y"].Answered(8))
-		at, ok := y.Former(8, voters)
+		y.NoteOlderAnswer("y", 8, conscience["y"].LastAnswerBefore(8))
+		at, ok := y.LastOlderAnswer(8, voters)
 		if without == oneWord {
-			at, ok = conscience["y"].Answered(8), true
+			at, ok = conscience["y"].LastAnswerBefore(8), true
 		}
 		if ok {
-			dc.Answered(at)
+			dc.SetLastOlderAnswer(at)
 		}
 		for _, e := range dc.Tick(clocks["y"]()) {
 			if e.Kind == NodeProven {
@@ -161,7 +161,7 @@ func elect(voters map[string]*Voter, clocks map[string]func() time.Duration, maj
 	}
 	for name, v := range voters {
 		if name != "x" && v.Vote(clocks[name](), "y", 8) {
-			v.Settle(8, true)
+			v.EndVote(8, true)
 		}
 	}
 	return true

@@ -9,42 +9,42 @@ import (
 // This file lets the leader find nodes that send beats (lease requests) but do no work, as with a full disk or blocked TCP, and
 // notice when it should step down itself (rules W1 to W5). It only withholds leases, so safety never depends on it.
 
-// Trouble is the kind of fault that keeps a responding node from working.
-type Trouble byte
+// Fault is the kind of fault that keeps a responding node from working.
+type Fault byte
 
 const (
-	NoTrouble   Trouble = iota
-	Deaf                // its beats say that it does not hear the leader
-	NoDatagrams         // it answers over TCP, but not over UDP
-	NoStreams           // a check over TCP does not get through to it
-	NoWayBack           // a check gets through, but the node cannot open a stream to the leader
-	LogUnheard          // it does not answer the entries of the log
-	LogRefused          // it answers that it cannot store them
-	Ignored             // its beats count for nothing: see [Detector.Ignores]
-	DiskStalled         // its beats say that a write to its disk hangs
-	Flapping            // its absences have added up
+	NoFault     Fault = iota
+	Deaf              // its beats say that it does not hear the leader
+	NoDatagrams       // it answers over TCP, but not over UDP
+	NoStreams         // a check over TCP does not get through to it
+	NoWayBack         // a check gets through, but the node cannot open a stream to the leader
+	LogUnheard        // it does not answer the entries of the log
+	LogRefused        // it answers that it cannot store them
+	Ignored           // its beats count for nothing: see [Detector.Ignores]
+	DiskStalled       // its beats say that a write to its disk hangs
+	Flapping          // its absences have added up
 )
 
-// Standing is the health state of a node.
-type Standing byte
+// Verdict is the health state of a node.
+type Verdict byte
 
 const (
-	Working Standing = iota
-	Untried          // no fault is known, but the node has not shown yet that it works
+	Working  Verdict = iota
+	Untested         // no fault is known, but the node has not shown yet that it works
 	Broken           // it gets no lease until it has shown that it works
 )
 
 // Replication is what the leader's store knows about one peer in this term. Times are 0 for never.
 type Replication struct {
-	Renewed  time.Duration // when the newest Renew was sent that the peer has answered
-	Streamed time.Duration // when it last answered on a stream
-	Stuck    time.Duration // since when it has owed an answer to the log; in the future while it loads a snapshot
-	Refuses  bool          // its last answer was that it cannot store the log
-	Complete bool          // it has had the whole log, and nothing has failed since
+	RenewSentAt      time.Duration // when the newest Renew was sent that the peer has answered
+	StreamAnsweredAt time.Duration // when it last answered on a stream
+	LogOwedSince     time.Duration // since when it has owed an answer to the log; in the future while it loads a snapshot
+	RefusesLog       bool          // its last answer was that it cannot store the log
+	HasWholeLog      bool          // it has had the whole log, and nothing has failed since
 }
 
 // Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks (tests of TCP
-// in both directions) that [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once per beat interval.
+// in both directions) that [Health.BeginCheck] asks for, and calls [Health.Observe] and [Health.Judge] once per beat interval.
 type Health struct {
 	timing     Timing
 	self       string
@@ -78,7 +78,7 @@ type nodeHealth struct {
 	checkBegan       time.Duration // of the newest check
 	passedCheckBegan time.Duration // when the newest check that was passed began
 	failingSince     time.Duration // when the first check after that one began; 0 without one
-	found            Trouble       // the result of the last check that has ended
+	found            Fault         // the result of the last check that has ended
 }
 
 // NewHealth makes the Health of a term in which the node self was elected at the given time.
@@ -129,8 +129,8 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 func (h *Health) Observe(node string, r Replication) {
 	n := h.node(node)
 	n.Replication = r
-	h.noteDatagram(n, r.Renewed)
-	h.noteContact(n, r.Renewed)
+	h.noteDatagram(n, r.RenewSentAt)
+	h.noteContact(n, r.RenewSentAt)
 }
 
 func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
@@ -142,18 +142,20 @@ func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
 
 func (h *Health) recent(now, at time.Duration) bool { return at > 0 && now-at < h.timing.DetectWithin }
 
-// Suspect requests another check of a node, because a request to it has failed or is slow.
-func (h *Health) Suspect(node string) { h.node(node).recheck = true }
+// RequestCheck requests another check of a node, because a request to it has failed or is slow.
+func (h *Health) RequestCheck(node string) { h.node(node).recheck = true }
 
-// Distrust invalidates all checks of a node that have begun so far.
-func (h *Health) Distrust(now time.Duration, node string) { h.node(node).checkRequiredAt = now + 1 }
+// InvalidateChecks invalidates all checks of a node that have begun so far.
+func (h *Health) InvalidateChecks(now time.Duration, node string) {
+	h.node(node).checkRequiredAt = now + 1
+}
 
-// Due reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and then
-// call [Health.Checked]. No check is due for detect-within after the election, when a failover may be under way.
-func (h *Health) Due(now time.Duration, node string) bool {
+// BeginCheck reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and then
+// call [Health.EndCheck]. No check is due for detect-within after the election, when a failover may be under way.
+func (h *Health) BeginCheck(now time.Duration, node string) bool {
 	n := h.node(node)
 	wanted := n.checkBegan < n.checkRequiredAt
-	repeat := (n.recheck || n.failingSince > 0) && now-n.checkBegan >= h.timing.Patience/4
+	repeat := (n.recheck || n.failingSince > 0) && now-n.checkBegan >= h.timing.NoProgressTimeout/4
 	mustWait := n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.checkRequiredAt
 	if mustWait || !wanted && !repeat {
 		return false
@@ -167,14 +169,14 @@ func (h *Health) Due(now time.Duration, node string) bool {
 
 func (h *Health) termIsNew(now time.Duration) bool { return now-h.elected < h.timing.DetectWithin }
 
-// Checked records the result of a check. It returns true if the node has passed, and no later check has been requested since.
-func (h *Health) Checked(node string, found Trouble) bool {
+// EndCheck records the result of a check. It returns true if the node has passed, and no later check has been requested since.
+func (h *Health) EndCheck(node string, found Fault) bool {
 	n := h.node(node)
 	n.checking, n.found = false, found
-	if found == NoTrouble {
+	if found == NoFault {
 		n.passedCheckBegan, n.failingSince = n.checkBegan, 0
 	}
-	return found == NoTrouble && n.passedCheckBegan >= n.checkRequiredAt
+	return found == NoFault && n.passedCheckBegan >= n.checkRequiredAt
 }
 
 // faultyFor returns for how long a node has failed its checks, or not taken the log, while it was heard.
@@ -189,15 +191,15 @@ func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration
 
 // logOverdueSince returns since when a node has not acknowledged log entries, or 0. A reported disk stall is excused.
 func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
-	if n.Stuck == 0 || n.Refuses {
-		return n.Stuck
+	if n.LogOwedSince == 0 || n.RefusesLog {
+		return n.LogOwedSince
 	}
-	limit := max(n.Stuck, n.reachableSince, h.unwritable) + StallPatience - h.timing.Patience
-	return max(n.Stuck, min(n.stalled, limit))
+	limit := max(n.LogOwedSince, n.reachableSince, h.unwritable) + DiskStallTimeout - h.timing.NoProgressTimeout
+	return max(n.LogOwedSince, min(n.stalled, limit))
 }
 
-// Stalls sets whether the leader's own disk stalls.
-func (h *Health) Stalls(stalled bool) { h.stalled = stalled }
+// SetOwnDiskStalls sets whether the leader's own disk stalls.
+func (h *Health) SetOwnDiskStalls(stalled bool) { h.stalled = stalled }
 
 // writes reports whether a node is there, and has not reported that its disk stalls.
 func (h *Health) writes(now time.Duration, node string) bool {
@@ -210,14 +212,14 @@ func (h *Health) writes(now time.Duration, node string) bool {
 
 // follows reports whether a node answers in this term, on datagrams or on a stream, and does not refuse the log.
 func (h *Health) follows(now time.Duration, n *nodeHealth) bool {
-	return !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
+	return !n.RefusesLog && h.recent(now, max(n.RenewSentAt, n.StreamAnsweredAt))
 }
 
 // couldVote reports whether a voter could help to elect another leader. A voter that has missed the election cannot follow until
 // a TCP connection has reached it, so its beats count too.
 func (h *Health) couldVote(now time.Duration, n *nodeHealth) bool {
 	deaf := h.termAcked && !h.recent(now, n.acked)
-	stores := !n.Refuses && !n.beat.Stalled
+	stores := !n.RefusesLog && !n.beat.Stalled
 	listens := h.recent(now, n.beatAt) && !deaf
 	return h.follows(now, n) || listens && stores
 }
@@ -238,10 +240,10 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	if h.stalled || !voters.Met(func(name string) bool { return h.writes(now, name) }) {
 		h.unwritable = now
 	}
-	timeout := h.timing.Patience
+	timeout := h.timing.NoProgressTimeout
 	noLastingFault := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 } // no lasting fault
 	works := func(name string) bool {
-		return name == h.self || h.recent(now, h.node(name).Renewed) && noLastingFault(name)
+		return name == h.self || h.recent(now, h.node(name).RenewSentAt) && noLastingFault(name)
 	}
 	majorityWorks := voters.Met(works) // a majority works, so faults are not this leader's own
 	h.judgeFlapping(now, voters, works)
@@ -249,7 +251,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	for _, n := range h.nodes {
 		switch faultyFor := h.faultyFor(now, n); {
 		case n.broken:
-			n.broken = !n.Complete || n.passedCheckBegan < n.checkRequiredAt || n.found != NoTrouble
+			n.broken = !n.HasWholeLog || n.passedCheckBegan < n.checkRequiredAt || n.found != NoFault
 		case faultyFor >= timeout && majorityWorks:
 			n.broken, n.checkRequiredAt = true, now
 		case faultyFor > 0 && n.failingSince > 0 && now-n.failingSince >= timeout/4:
@@ -289,40 +291,40 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	return why
 }
 
-// Standing is the current verdict about a node.
-func (h *Health) Standing(now time.Duration, node string) Standing {
+// Verdict is the current verdict about a node.
+func (h *Health) Verdict(now time.Duration, node string) Verdict {
 	switch n := h.node(node); {
 	case n.broken, n.flapping:
 		return Broken
-	case n.Complete && n.found == NoTrouble && (n.passedCheckBegan >= n.checkRequiredAt || h.termIsNew(now) && !n.beat.Unreached):
+	case n.HasWholeLog && n.found == NoFault && (n.passedCheckBegan >= n.checkRequiredAt || h.termIsNew(now) && !n.beat.Unreached):
 		return Working
 	}
-	return Untried
+	return Untested
 }
 
-// Trouble returns the fault to show for a node, and for how long it has lasted. A node that stays silent has none.
-func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration) {
+// Fault returns the fault to show for a node, and for how long it has lasted. A node that stays silent has none.
+func (h *Health) Fault(now time.Duration, node string) (Fault, time.Duration) {
 	n := h.node(node)
 	faultyFor := h.faultyFor(now, n)
 	switch {
 	case h.recent(now, n.beatAt) && n.ignored:
 		return Ignored, 0
-	case n.flapping && now-n.contact < h.timing.Patience+n.rideOut():
+	case n.flapping && now-n.contact < h.timing.NoProgressTimeout+n.rideOut():
 		return Flapping, 0
 	case h.recent(now, n.beatAt) && n.beatAt-n.acked >= h.timing.DetectWithin/2:
 		return Deaf, now - n.acked
-	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.termIsNew(now) &&
-		n.Streamed-n.heard >= h.timing.DetectWithin/2: // the last answer of a dead node may have come just after its last datagram
+	case h.recent(now, n.StreamAnsweredAt) && !h.recent(now, n.heard) && !h.termIsNew(now) &&
+		n.StreamAnsweredAt-n.heard >= h.timing.DetectWithin/2: // the last answer of a dead node may have come just after its last datagram
 		return NoDatagrams, now - max(n.heard, h.elected)
-	case h.recent(now, n.stalled) && n.Stuck > 0 && now-n.Stuck >= h.timing.Patience/2:
-		return DiskStalled, now - n.Stuck
-	case faultyFor < h.timing.Patience/2:
-		return NoTrouble, 0
-	case n.found != NoTrouble:
+	case h.recent(now, n.stalled) && n.LogOwedSince > 0 && now-n.LogOwedSince >= h.timing.NoProgressTimeout/2:
+		return DiskStalled, now - n.LogOwedSince
+	case faultyFor < h.timing.NoProgressTimeout/2:
+		return NoFault, 0
+	case n.found != NoFault:
 		return n.found, faultyFor
-	case n.failingSince > 0 && now-n.failingSince >= h.timing.Patience/4:
+	case n.failingSince > 0 && now-n.failingSince >= h.timing.NoProgressTimeout/4:
 		return NoStreams, faultyFor
-	case n.Refuses:
+	case n.RefusesLog:
 		return LogRefused, faultyFor
 	}
 	return LogUnheard, faultyFor

@@ -11,7 +11,7 @@ import (
 type ailment struct {
 	off       bool
 	noUDP     bool
-	check     Trouble // what a check finds, when its time is over
+	check     Fault // what a check finds, when its time is over
 	noLog     bool
 	refuses   bool
 	unreached bool
@@ -59,7 +59,7 @@ func (w *ward) run(span time.Duration) {
 			w.resigns = why
 		}
 		for _, name := range w.voters[1:] {
-			if w.Standing(w.now, name) == Broken {
+			if w.Verdict(w.now, name) == Broken {
 				w.broken[name] = true
 			}
 		}
@@ -74,26 +74,26 @@ func (w *ward) visit(name string, a ailment) {
 			b.Term--
 		}
 		if !a.noTerm {
-			r.Renewed = w.now
+			r.RenewSentAt = w.now
 		}
 		w.Beat(w.now, b, false)
 	}
 	if !a.off && !a.noLog {
-		r.Streamed = w.now
+		r.StreamAnsweredAt = w.now
 	}
-	if r.Complete, r.Refuses = !a.off && !a.noLog && !a.refuses, a.refuses; r.Complete {
-		r.Stuck = 0
-	} else if r.Stuck == 0 {
-		r.Stuck = w.now
+	if r.HasWholeLog, r.RefusesLog = !a.off && !a.noLog && !a.refuses, a.refuses; r.HasWholeLog {
+		r.LogOwedSince = 0
+	} else if r.LogOwedSince == 0 {
+		r.LogOwedSince = w.now
 	}
 	w.seen[name] = r
 	w.Observe(name, r)
-	if w.Due(w.now, name) {
+	if w.BeginCheck(w.now, name) {
 		w.checks++
 		w.checkEnd[name] = w.now + w.timing.CheckWithin()
 	}
-	if end := w.checkEnd[name]; end > 0 && (a.check == NoTrouble || w.now >= end) {
-		w.Checked(name, a.check)
+	if end := w.checkEnd[name]; end > 0 && (a.check == NoFault || w.now >= end) {
+		w.EndCheck(name, a.check)
 		w.checkEnd[name] = 0
 	}
 }
@@ -107,7 +107,7 @@ func TestHealthVerdicts(t *testing.T) {
 		b, c      ailment
 		unleased  bool
 		broken    bool // b
-		wantFault Trouble
+		wantFault Fault
 		resigns   Resignation
 	}{
 		{name: "all are well", voters: three},
@@ -129,15 +129,15 @@ func TestHealthVerdicts(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWard(c.voters...)
 			w.ails["b"], w.ails["c"], w.unleased = c.b, c.c, c.unleased
-			w.run(2 * w.timing.Patience)
-			if wantFault, _ := w.Trouble(w.now, "b"); w.broken["b"] != c.broken || w.broken["c"] || wantFault != c.wantFault || w.resigns != c.resigns {
+			w.run(2 * w.timing.NoProgressTimeout)
+			if wantFault, _ := w.Fault(w.now, "b"); w.broken["b"] != c.broken || w.broken["c"] || wantFault != c.wantFault || w.resigns != c.resigns {
 				t.Errorf("broken %v, trouble %d, resigns %q; want b broken %v, %d, %q", w.broken, wantFault, w.resigns, c.broken, c.wantFault, c.resigns)
 			}
 			clear(w.ails)
-			w.run(w.timing.Patience / 2)
+			w.run(w.timing.NoProgressTimeout / 2)
 			for _, name := range c.voters[1:] {
-				if wantFault, _ := w.Trouble(w.now, name); w.Standing(w.now, name) != Working || wantFault != NoTrouble {
-					t.Errorf("after the repair %s has the standing %d and the trouble %d", name, w.Standing(w.now, name), wantFault)
+				if wantFault, _ := w.Fault(w.now, name); w.Verdict(w.now, name) != Working || wantFault != NoFault {
+					t.Errorf("after the repair %s has the verdict %d and the fault %d", name, w.Verdict(w.now, name), wantFault)
 				}
 			}
 		})
@@ -169,7 +169,7 @@ func TestHealthCountsVotersThatMissedTheElection(t *testing.T) {
 			for i, a := range c.others {
 				w.ails[voters[1+i]] = a
 			}
-			w.run(2 * w.timing.Patience)
+			w.run(2 * w.timing.NoProgressTimeout)
 			if w.resigns != c.resigns {
 				t.Errorf("resigns %q, want %q", w.resigns, c.resigns)
 			}
@@ -200,7 +200,7 @@ func TestHealthToleratesBriefFaults(t *testing.T) {
 // A healthy node is checked once, and again only when there is a reason.
 func TestHealthChecksForAReason(t *testing.T) {
 	w := newWard("a", "b")
-	for i, reason := range []func(){func() {}, func() { w.Suspect("b") }, func() { w.Distrust(w.now, "b") }} {
+	for i, reason := range []func(){func() {}, func() { w.RequestCheck("b") }, func() { w.InvalidateChecks(w.now, "b") }} {
 		reason()
 		if w.run(time.Minute); w.checks != i+1 {
 			t.Fatalf("%d checks, want %d", w.checks, i+1)
@@ -210,12 +210,12 @@ func TestHealthChecksForAReason(t *testing.T) {
 
 func TestHealthCheckBeforeAFencingIsVoid(t *testing.T) {
 	w := newWard("a", "b")
-	w.Suspect("b")
-	if !w.Due(w.now, "b") {
+	w.RequestCheck("b")
+	if !w.BeginCheck(w.now, "b") {
 		t.Fatal("no check is due")
 	}
-	w.Distrust(w.now, "b")
-	if w.Checked("b", NoTrouble) || w.Standing(w.now, "b") != Untried {
+	w.InvalidateChecks(w.now, "b")
+	if w.EndCheck("b", NoFault) || w.Verdict(w.now, "b") != Untested {
 		t.Error("the check counts")
 	}
 }
@@ -223,8 +223,8 @@ func TestHealthCheckBeforeAFencingIsVoid(t *testing.T) {
 func TestDeadNodeHasNoFault(t *testing.T) {
 	w := newWard("a", "b", "c")
 	last := w.now
-	w.Observe("b", Replication{Renewed: last, Streamed: last + w.timing.Beat, Complete: true})
-	if got, _ := w.Trouble(last+w.timing.DetectWithin, "b"); got != NoTrouble {
+	w.Observe("b", Replication{RenewSentAt: last, StreamAnsweredAt: last + w.timing.Beat, HasWholeLog: true})
+	if got, _ := w.Fault(last+w.timing.DetectWithin, "b"); got != NoFault {
 		t.Errorf("a node that answered on a stream just before it died has trouble %d", got)
 	}
 }

@@ -41,16 +41,16 @@ func (l *Leader) Granted(voter string, term uint64, sent time.Duration) {
 	}
 }
 
-// Told records when a voter last answered an older leader, at the latest. Call it after Granted for the same voter.
-func (l *Leader) Told(voter string, term uint64, answered time.Duration) {
+// NoteOlderAnswer records when a voter last answered an older leader, at the latest. Call it after Granted for the same voter.
+func (l *Leader) NoteOlderAnswer(voter string, term uint64, answered time.Duration) {
 	if old, known := l.older[voter]; term == l.term && (!known || answered < old) {
 		l.older[voter] = answered
 	}
 }
 
-// Former returns a time after which no majority of the voters answered an older leader. voters must be those of this
-// node's election. It returns false while too few voters have reported when they last did ([Leader.Told]).
-func (l *Leader) Former(term uint64, voters []string) (time.Duration, bool) {
+// LastOlderAnswer returns a time after which no majority of the voters answered an older leader. voters must be those of this
+// node's election. It returns false while too few voters have reported when they last did ([Leader.NoteOlderAnswer]).
+func (l *Leader) LastOlderAnswer(term uint64, voters []string) (time.Duration, bool) {
 	var times []time.Duration
 	for _, v := range voters {
 		if at, ok := l.older[v]; ok {

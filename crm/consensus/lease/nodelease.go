@@ -44,7 +44,7 @@ type NodeLease struct {
 	heard       time.Duration // when the last message of a DC came; 0 before the first
 	ordered     uint64        // the newest beat that an order of this term has named
 	request     request       // the ride-out that the beats ask for
-	rideOut     Reprieve      // in force
+	rideOut     RideOutSpec   // in force
 }
 
 type sentBeat struct {
@@ -62,7 +62,7 @@ const maxSentBeats = 64
 // rely on the policy of an earlier run.
 func NewNodeLease(t Timing, node string, incarnation uint64, r Record) *NodeLease {
 	n := &NodeLease{timing: t, node: node, incarnation: incarnation, promise: r, policy: PolicyStop, usual: derive(MinDetectWithin).NodeLease}
-	if r.Policy.Proves() {
+	if r.Policy.StopsAll() {
 		n.policy = r.Policy
 	}
 	return n
@@ -82,12 +82,12 @@ func (n *NodeLease) Adopt(end, usual time.Duration, act Policy) {
 	}
 }
 
-// Promise sets what the next beats say about this node. A policy that stops everything (see [Policy.Proves]) is
+// Promise sets what the next beats say about this node. A policy that stops everything (see [Policy.StopsAll]) is
 // in force at once, any other one only after the DC has answered that it is committed.
 func (n *NodeLease) Promise(r Record) {
 	if r.Policy != n.promise.Policy {
 		n.askedSince = n.seq + 1
-		if r.Policy.Proves() {
+		if r.Policy.StopsAll() {
 			n.policy = r.Policy
 		}
 	}

@@ -39,9 +39,9 @@ func ParsePolicy(s string) (Policy, error) {
 	return NoPolicy, fmt.Errorf("no-quorum-policy %q is not valid: use stop, suicide, demote, freeze or ignore", s)
 }
 
-// Proves reports whether a node with this policy stops all its resources when its lease ends. Only then does waiting long enough
+// StopsAll reports whether a node with this policy stops all its resources when its lease ends. Only then does waiting long enough
 // prove that a lost node runs nothing.
-func (p Policy) Proves() bool { return p == PolicyStop || p == PolicySuicide }
+func (p Policy) StopsAll() bool { return p == PolicyStop || p == PolicySuicide }
 
-// Keeps reports whether a node with this policy goes on running everything when its lease ends, including its virtual IPs.
-func (p Policy) Keeps() bool { return p == PolicyFreeze || p == PolicyIgnore }
+// KeepsAll reports whether a node with this policy goes on running everything when its lease ends, including its virtual IPs.
+func (p Policy) KeepsAll() bool { return p == PolicyFreeze || p == PolicyIgnore }

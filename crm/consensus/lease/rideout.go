@@ -17,21 +17,21 @@ type RideOut struct {
 	Quick     uint64        // the [Primitives.Digest] of the resources that stop at the end of the lease
 }
 
-// Reprieve is a [RideOut] with the ids of the quick resources in place of their digest. A node keeps this form, and sends
-// [Reprieve.Record] in its beats. The zero value is no ride-out: the policy is due at the end of the lease.
-type Reprieve struct {
+// RideOutSpec is a [RideOut] with the ids of the quick resources in place of their digest. A node keeps this form, and sends
+// [RideOutSpec.Record] in its beats. The zero value is no ride-out: the policy is due at the end of the lease.
+type RideOutSpec struct {
 	Span  time.Duration
 	Quick Primitives
 }
 
 // Record returns the form that is sent in beats.
-func (r Reprieve) Record() RideOut {
+func (r RideOutSpec) Record() RideOut {
 	return RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}
 }
 
 // stricter returns a ride-out that keeps two promises at once.
-func (r Reprieve) stricter(other Reprieve) Reprieve {
-	return Reprieve{min(r.Span, other.Span), r.Quick.Union(other.Quick)}
+func (r RideOutSpec) stricter(other RideOutSpec) RideOutSpec {
+	return RideOutSpec{min(r.Span, other.Span), r.Quick.Union(other.Quick)}
 }
 
 // Primitives is a set of ids that can be compared: they are sorted, and separated by spaces.
@@ -70,15 +70,15 @@ func (p Primitives) Digest() uint64 {
 
 // request is the ride-out that a node asks for in its beats.
 type request struct {
-	Reprieve
+	RideOutSpec
 	record RideOut
 	since  uint64 // the first beat that carries it
 }
 
 // Request sets the ride-out that the next beats ask for, and reports whether that is a change. A shorter span or a further quick
 // resource applies at once. Any relaxation applies only after a grant has confirmed that it is committed (rule R2).
-func (n *NodeLease) Request(r Reprieve) (changed bool) {
-	if n.request.record.Supported && n.request.Reprieve == r {
+func (n *NodeLease) Request(r RideOutSpec) (changed bool) {
+	if n.request.record.Supported && n.request.RideOutSpec == r {
 		return false
 	}
 	n.request = request{r, r.Record(), n.seq + 1}
@@ -86,8 +86,8 @@ func (n *NodeLease) Request(r Reprieve) (changed bool) {
 	return true
 }
 
-// AdoptReprieve takes over the ride-out that was in force for an earlier run of the daemon.
-func (n *NodeLease) AdoptReprieve(r Reprieve) {
+// AdoptRideOut takes over the ride-out that was in force for an earlier run of the daemon.
+func (n *NodeLease) AdoptRideOut(r RideOutSpec) {
 	n.Request(r)
 	n.rideOut = r
 }
@@ -95,9 +95,9 @@ func (n *NodeLease) AdoptReprieve(r Reprieve) {
 // confirmRideOut puts the requested ride-out in force once a grant shows that it is committed.
 func (n *NodeLease) confirmRideOut(g Grant) {
 	if g.Seq >= n.request.since && !g.Interim {
-		n.rideOut = n.request.Reprieve
+		n.rideOut = n.request.RideOutSpec
 	}
 }
 
-// Reprieve returns the ride-out that is in force.
-func (n *NodeLease) Reprieve() Reprieve { return n.rideOut }
+// RideOut returns the ride-out that is in force.
+func (n *NodeLease) RideOut() RideOutSpec { return n.rideOut }

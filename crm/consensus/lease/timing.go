@@ -8,18 +8,18 @@ import (
 // Timing has all times of the protocol. [Derive] computes them from detect-within; [Check] says whether they are
 // safe and suit this machine. The letters are those of the formulas in DESIGN.md.
 type Timing struct {
-	DetectWithin  time.Duration // D: a node is lost this long after its last beat was received
-	Beat          time.Duration // h: time between two beats of a node, and between two renewals of the DC lease
-	Heartbeat     time.Duration // HB: raft's heartbeat, election and leader-lease timeouts
-	Promise       time.Duration // P: after answering a leader, a voter helps no other candidate for this time
-	DCLease       time.Duration // L: length of the DC lease, from when the DC sent the requests that a majority answered
-	NodeLease     time.Duration // N: length of a node's lease, from when the node sent the beat that the DC answered
-	FormerDC      time.Duration // F: this long after the election of a DC, the services of the DC before it have lost their lease
-	CommitTimeout time.Duration // CT: raft's idle commit notice
-	Slot          time.Duration // in an election each candidate waits this much longer than the one before it
-	Stall         time.Duration // a write to the disk that takes longer is a stall (rule D2)
-	GiveUp        time.Duration // G, the give-up bound: this long after the end of a node's lease everything there is surely silent
-	Patience      time.Duration // W: a node that answers but does no work for this long gets no more leases
+	DetectWithin      time.Duration // D: a node is lost this long after its last beat was received
+	Beat              time.Duration // h: time between two beats of a node, and between two renewals of the DC lease
+	Heartbeat         time.Duration // HB: raft's heartbeat, election and leader-lease timeouts
+	Promise           time.Duration // P: after answering a leader, a voter helps no other candidate for this time
+	DCLease           time.Duration // L: length of the DC lease, from when the DC sent the requests that a majority answered
+	NodeLease         time.Duration // N: length of a node's lease, from when the node sent the beat that the DC answered
+	FormerDC          time.Duration // F: this long after the election of a DC, the services of the DC before it have lost their lease
+	CommitTimeout     time.Duration // CT: raft's idle commit notice
+	Slot              time.Duration // in an election each candidate waits this much longer than the one before it
+	Stall             time.Duration // a write to the disk that takes longer is a stall (rule D2)
+	GiveUp            time.Duration // G, the give-up bound: this long after the end of a node's lease everything there is surely silent
+	NoProgressTimeout time.Duration // W: a node that answers but does no work for this long gets no more leases
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.
@@ -66,18 +66,18 @@ func derive(d time.Duration) Timing {
 	start := min(d, proportionalUpTo)
 	p := (start*6 + (d-start)*3) / 10
 	return Timing{
-		DetectWithin:  d,
-		Beat:          p / 6,
-		Heartbeat:     p,
-		Promise:       p,
-		DCLease:       p*9/11 - Grain, // 9/11 is the inverse of Stretch
-		NodeLease:     d * 8 / 10,
-		FormerDC:      Stretch(d*8/10) - p,
-		CommitTimeout: min(50*time.Millisecond, d/10),
-		Slot:          max(minSlot, d/slotShare),
-		Stall:         d / 2,
-		GiveUp:        GuardGiveUp,
-		Patience:      busyAllowance + 2*d,
+		DetectWithin:      d,
+		Beat:              p / 6,
+		Heartbeat:         p,
+		Promise:           p,
+		DCLease:           p*9/11 - Grain, // 9/11 is the inverse of Stretch
+		NodeLease:         d * 8 / 10,
+		FormerDC:          Stretch(d*8/10) - p,
+		CommitTimeout:     min(50*time.Millisecond, d/10),
+		Slot:              max(minSlot, d/slotShare),
+		Stall:             d / 2,
+		GiveUp:            GuardGiveUp,
+		NoProgressTimeout: busyAllowance + 2*d,
 	}
 }
 
@@ -85,8 +85,8 @@ func derive(d time.Duration) Timing {
 // TCP, or a slow write to its disk.
 const busyAllowance = 5 * time.Second
 
-// StallPatience replaces the timeout Patience for a node whose disk stalls. A SAN may need that long to change paths.
-const StallPatience = time.Minute
+// DiskStallTimeout replaces the timeout NoProgressTimeout for a node whose disk stalls. A SAN may need that long to change paths.
+const DiskStallTimeout = time.Minute
 
 // Turn returns how long a candidate waits before an election if before others are ahead of it: one slot for each, and one in
 // which a late leader can still be heard. The first candidate waits less if the election, which takes about a slot, would
@@ -99,8 +99,8 @@ func (t Timing) Turn(before int) time.Duration {
 	return min(t.Slot, max(0, leaseLeft-t.Slot))
 }
 
-// CheckWithin is how long a check of a node may take; see [Health.Due].
-func (t Timing) CheckWithin() time.Duration { return t.Patience / 2 }
+// CheckWithin is how long a check of a node may take; see [Health.BeginCheck].
+func (t Timing) CheckWithin() time.Duration { return t.NoProgressTimeout / 2 }
 
 // PromiseFor is how long a voter must be bound to a leader with a DC lease of the given length (rule I1). If the leader has the
 // same detect-within as the voter, the result is the voter's own P; the added nanosecond makes up for rounding in Derive.

@@ -26,7 +26,7 @@ func TestDerive(t *testing.T) {
 		want := Timing{
 			DetectWithin: c.d, Beat: c.beat, Heartbeat: c.hb, Promise: c.hb, DCLease: got.DCLease,
 			NodeLease: c.nodeLease, FormerDC: Stretch(c.nodeLease) - c.hb, CommitTimeout: c.ct, Slot: c.slot, Stall: c.stall, GiveUp: 30 * ms,
-			Patience: 5*time.Second + 2*c.d,
+			NoProgressTimeout: 5*time.Second + 2*c.d,
 		}
 		if got != want || (got.DCLease-c.dcLease).Abs() > ms {
 			t.Errorf("Derive(%v) = %+v\nwant %+v with a DC lease of %v", c.d, got, want, c.dcLease)
@@ -125,8 +125,8 @@ func TestPolicy(t *testing.T) {
 		{"demote", PolicyDemote, false}, {"freeze", PolicyFreeze, false}, {"ignore", PolicyIgnore, false},
 	} {
 		got, err := ParsePolicy(c.text)
-		if err != nil || got != c.want || got.Proves() != c.proves {
-			t.Errorf("ParsePolicy(%q) = %v, %v; proves %v", c.text, got, err, got.Proves())
+		if err != nil || got != c.want || got.StopsAll() != c.proves {
+			t.Errorf("ParsePolicy(%q) = %v, %v; proves %v", c.text, got, err, got.StopsAll())
 		}
 	}
 	for _, bad := range []string{"", "Stop", "stopp"} {

@@ -48,8 +48,8 @@ func (v *Voter) Heard(now time.Duration, leader string, term uint64, promise tim
 	return true
 }
 
-// Answered returns the latest time at which this voter may have answered a leader of a term before the given one.
-func (v *Voter) Answered(term uint64) time.Duration {
+// LastAnswerBefore returns the latest time at which this voter may have answered a leader of a term before the given one.
+func (v *Voter) LastAnswerBefore(term uint64) time.Duration {
 	if v.term == term {
 		return v.older
 	}
@@ -58,7 +58,7 @@ func (v *Voter) Answered(term uint64) time.Duration {
 
 // Vote must be called before raft gets a RequestVote, and before raft sends one for this node itself. False means that this voter
 // is bound to another leader, or that the term is over; then raft must not see the request (rule V2). After true this voter
-// answers no leader of a lower term, and the caller must call [Voter.Settle] when raft has decided.
+// answers no leader of a lower term, and the caller must call [Voter.EndVote] when raft has decided.
 func (v *Voter) Vote(now time.Duration, candidate string, term uint64) bool {
 	if term < v.Floor() || !v.MayCampaign(now, candidate) {
 		return false
@@ -67,9 +67,9 @@ func (v *Voter) Vote(now time.Duration, candidate string, term uint64) bool {
 	return true
 }
 
-// Settle ends one Vote that returned true. taken says that raft has reached the term, whether it has granted the vote or
+// EndVote ends one Vote that returned true. taken says that raft has reached the term, whether it has granted the vote or
 // not. If it has not, this voter may answer leaders of lower terms again.
-func (v *Voter) Settle(term uint64, taken bool) {
+func (v *Voter) EndVote(term uint64, taken bool) {
 	if i := slices.Index(v.votes, term); i >= 0 {
 		v.votes = slices.Delete(v.votes, i, i+1)
 	}

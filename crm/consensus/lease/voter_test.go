@@ -31,14 +31,14 @@ func TestVoterKeepsItsPromise(t *testing.T) {
 	if !v.Vote(hour+p-1, "x", 8) {
 		t.Error("refused the leader promised to")
 	}
-	v.Settle(8, false)
+	v.EndVote(8, false)
 	if !v.Vote(hour+p, "y", 8) {
 		t.Error("refused after the promise ended")
 	}
 	if v.Heard(hour+p, "x", 7) {
 		t.Error("answered the old leader while the new one's vote is being written")
 	}
-	v.Settle(8, true)
+	v.EndVote(8, true)
 	if v.Heard(hour+p, "x", 7) {
 		t.Error("answered the old leader after voting for a new one")
 	}
@@ -77,11 +77,11 @@ func TestVoterFloorWithVotesUnderWay(t *testing.T) {
 		if !v.Vote(hour, "x", 8) || !v.Vote(hour, "y", 8) {
 			t.Fatal("refused")
 		}
-		v.Settle(8, c.first)
+		v.EndVote(8, c.first)
 		if v.Floor() != 8 {
 			t.Error("the floor came down with a vote under way")
 		}
-		v.Settle(8, c.second)
+		v.EndVote(8, c.second)
 		if v.Floor() != c.floor {
 			t.Errorf("taken %v, %v: floor %d, want %d", c.first, c.second, v.Floor(), c.floor)
 		}
@@ -109,7 +109,7 @@ func TestVoterRelease(t *testing.T) {
 	if !v.Vote(hour+1, "y", 8) {
 		t.Error("still bound after the release")
 	}
-	v.Settle(8, true)
+	v.EndVote(8, true)
 	if !v.Heard(hour+2, "y", 8) || v.MayTimeoutNow("x") {
 		t.Error("the next term begins without a release")
 	}

@@ -28,7 +28,7 @@ func (s *Store) passBarrier(own ownTerm) {
 		case !s.OnlyVoter() && s.StepDown(own.term):
 			s.log.Warn("this node is giving up the DC role, because an earlier handover has not finished", "term", own.term)
 			return
-		case s.cfg.Clock()-own.elected > s.cfg.Timing.Patience: // nobody else can lead
+		case s.cfg.Clock()-own.elected > s.cfg.Timing.NoProgressTimeout: // nobody else can lead
 			s.fail(errRefusesEntries)
 			return
 		}

@@ -67,7 +67,7 @@ func (g *gate) RequestVote(
 	votedForItself := !g.sendingBlocked() && g.voter.Vote(g.clock(), string(g.self), request.Term)
 	if votedForItself {
 		const reachedTerm = true // raft enters a term before it asks for votes in it
-		g.voter.Settle(request.Term, reachedTerm)
+		g.voter.EndVote(request.Term, reachedTerm)
 		g.leader.Seen(request.Term)
 	}
 	g.mu.Unlock()

@@ -97,7 +97,7 @@ func (g *gate) countPromise(answer lease.Renewed) {
 	g.mu.Lock()
 	g.leader.Granted(answer.Voter, answer.Term, answer.Sent)
 	if answer.Since > 0 { // the voter reports how long ago it last answered an earlier leader
-		g.leader.Told(answer.Voter, answer.Term, now-answer.Since)
+		g.leader.NoteOlderAnswer(answer.Voter, answer.Term, now-answer.Since)
 	}
 	g.noteRenewed(answer)
 	g.mu.Unlock()
@@ -134,8 +134,8 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 func (g *gate) lastFormerContact(term uint64, voters []string) (time.Duration, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.leader.Told(string(g.self), term, g.voter.Answered(term)) // this node's own report, as one of the voters
-	return g.leader.Former(term, voters)
+	g.leader.NoteOlderAnswer(string(g.self), term, g.voter.LastAnswerBefore(term)) // this node's own report, as one of the voters
+	return g.leader.LastOlderAnswer(term, voters)
 }
 
 // releaseLease ends the DC lease for the rest of this term. A leader that hands over must do that before it releases

@@ -110,7 +110,7 @@ func (g *gate) admitVote(rpc *raft.RPC, request *raft.RequestVoteRequest) bool {
 		vote, outcomeKnown := answer.Response.(*raft.RequestVoteResponse)
 		mayHaveReachedTerm := !outcomeKnown || vote.Granted || vote.Term >= request.Term
 		g.mu.Lock()
-		g.voter.Settle(request.Term, mayHaveReachedTerm)
+		g.voter.EndVote(request.Term, mayHaveReachedTerm)
 		g.mu.Unlock()
 		return answer
 	})
@@ -176,7 +176,7 @@ func (g *gate) renewPromise(request lease.Renew) (lease.Renewed, bool) {
 // The caller holds the lock.
 func (g *gate) sinceOlderLeader(term uint64, promise time.Duration) time.Duration {
 	ownLeaseBegan := g.leader.Bound(0) // a promise of no length ends when the lease begins
-	since := g.clock() - max(g.voter.Answered(term), ownLeaseBegan)
+	since := g.clock() - max(g.voter.LastAnswerBefore(term), ownLeaseBegan)
 	if since > 2*promise {
 		return 0
 	}

@@ -25,7 +25,7 @@ func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 		}
 		r = s.gate.follower(raft.ServerID(v.ID), term).Replication
 		if c := s.gate.contacts[raft.ServerID(v.ID)]; c.term == term {
-			r.Renewed = c.sent
+			r.RenewSentAt = c.sent
 		}
 	}
 	return r
@@ -66,24 +66,24 @@ func (g *gate) updateFollower(id raft.ServerID, term uint64, note func(*follower
 	note(g.follower(id, term))
 }
 
-// markOutstanding starts the clock for a peer that owes an acknowledgement, unless it is running. Stuck is in the future while
+// markOutstanding starts the clock for a peer that owes an acknowledgement, unless it is running. LogOwedSince is in the future while
 // the peer loads a snapshot.
 func (f *follower) markOutstanding(now time.Duration) {
-	if f.Stuck == 0 || f.Stuck > now {
-		f.Stuck = now
+	if f.LogOwedSince == 0 || f.LogOwedSince > now {
+		f.LogOwedSince = now
 	}
 }
 
 // markStored records that the peer has stored entries. reachedEnd is true if they reached to the end of the log when they were
 // sent.
 func (f *follower) markStored(reachedEnd bool) {
-	f.Stuck, f.Refuses, f.snapshotBytes = 0, false, 0
-	f.Complete = f.Complete || reachedEnd
+	f.LogOwedSince, f.RefusesLog, f.snapshotBytes = 0, false, 0
+	f.HasWholeLog = f.HasWholeLog || reachedEnd
 }
 
 func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, reachedEnd bool) {
 	if err == nil {
-		f.Streamed = now
+		f.StreamAnsweredAt = now
 	}
 	switch {
 	case isHeartbeat(q):
@@ -91,7 +91,7 @@ func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequ
 		f.markStored(reachedEnd)
 		f.lastStored = lastOf(q)
 	default: // raft sets NoRetryBackoff if the peer only needs older entries first
-		f.Complete, f.Refuses = false, err == nil && !r.NoRetryBackoff
+		f.HasWholeLog, f.RefusesLog = false, err == nil && !r.NoRetryBackoff
 	}
 }
 
@@ -125,12 +125,12 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	err := g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, &progressReader{Reader: data, onProgress: func(read int64) {
 		g.updateFollower(id, q.Term, func(f *follower) {
 			if read > f.snapshotBytes {
-				f.snapshotBytes, f.Stuck = read, g.clock()+snapshotLoadTimeout
+				f.snapshotBytes, f.LogOwedSince = read, g.clock()+snapshotLoadTimeout
 			}
 		})
 	}})
 	g.updateFollower(id, q.Term, func(f *follower) {
-		f.Complete = false
+		f.HasWholeLog = false
 		if err == nil && r.Success {
 			f.markStored(false)
 		} else {

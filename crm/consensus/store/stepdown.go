@@ -10,7 +10,7 @@ import (
 // voter can (rule W5 in crm/consensus/lease/DESIGN.md).
 
 const (
-	// deferralFactor times lease.Timing.Patience (the no-progress timeout) is the length of a deferral: about a minute.
+	// deferralFactor times lease.Timing.NoProgressTimeout (the no-progress timeout) is the length of a deferral: about a minute.
 	deferralFactor = 12
 	// maxDeferredTimeouts ends a deferral early: after that many heartbeat timeouts without a leader, the voter becomes a
 	// candidate anyway. The others have had time for three elections by then.
@@ -49,7 +49,7 @@ func (g *gate) mayStepDown(elected time.Duration) bool {
 	if elected >= r.until {
 		r.times = 0
 	}
-	if r.times > 0 && g.clock()-elected < g.timing.Patience<<min(r.times, maxDoublings) {
+	if r.times > 0 && g.clock()-elected < g.timing.NoProgressTimeout<<min(r.times, maxDoublings) {
 		return false
 	}
 	r.times++
@@ -61,7 +61,7 @@ func (g *gate) deferCandidacy() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.deferral.since = g.clock()
-	g.deferral.until = g.deferral.since + deferralFactor*g.timing.Patience
+	g.deferral.until = g.deferral.since + deferralFactor*g.timing.NoProgressTimeout
 }
 
 // defersCandidacy reports whether this voter must not be a candidate for the term yet.
@@ -69,5 +69,5 @@ func (g *gate) defersCandidacy(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock()
-	return now < g.deferral.until && now-max(g.deferral.since, g.voter.Answered(term)) < maxDeferredTimeouts*g.timing.Heartbeat
+	return now < g.deferral.until && now-max(g.deferral.since, g.voter.LastAnswerBefore(term)) < maxDeferredTimeouts*g.timing.Heartbeat
 }

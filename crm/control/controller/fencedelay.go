@@ -130,7 +130,7 @@ func (c *Controller) nextFenceStage(p *pendingFence, h HeartbeatReport) fenceSta
 // joinsWithStalledDisk reports whether a new node answers, and may still take time to store the log.
 func (c *Controller) joinsWithStalledDisk(p *pendingFence, h HeartbeatReport) bool {
 	stalls := h.hears(p.Target) && slices.Contains(h.Stalled, p.Target)
-	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.StallPatience
+	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.DiskStallTimeout
 }
 
 // cancelPendingFence cancels a fencing that was planned because the node was lost, unless it has been ordered.

@@ -28,7 +28,7 @@ func (c *Controller) holdForLostNode(of *run, a *transition.Action) bool {
 		return false
 	}
 	for r := range command.Records(c.cib) {
-		if c.stateOf(r.Name) != lost || r.Promise.Policy.Keeps() || !c.fencingEnabled() {
+		if c.stateOf(r.Name) != lost || r.Promise.Policy.KeepsAll() || !c.fencingEnabled() {
 			continue
 		}
 		due := c.nodes[r.Name].lostAt.Add(lease.Stretch(r.Promise.RideOut.Span))

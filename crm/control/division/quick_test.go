@@ -43,7 +43,7 @@ func TestRideOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := effective.Read(cib.New("cib").Append(d.Configuration()), time.Unix(0, 0))
-		if got := RideOut(v, c.layout); got != (lease.Reprieve{Span: c.span, Quick: c.quick}) {
+		if got := RideOut(v, c.layout); got != (lease.RideOutSpec{Span: c.span, Quick: c.quick}) {
 			t.Errorf("%s:\n%+v, want %v and %q", c.text, got, c.span, c.quick)
 		}
 	}

@@ -90,7 +90,7 @@ func (c *Cluster) majorityTimeline(lost string, survivors []string) (k timeline)
 	}
 	if !c.s.Options.Fencing {
 		switch {
-		case !c.configuredPolicy().Proves():
+		case !c.configuredPolicy().StopsAll():
 			k.blocker = Cause{Reason: Policy, Subject: c.configuredPolicy().String()}
 		case node.Maintenance:
 			k.blocker = Cause{Reason: Maintenance, Node: lost}

@@ -43,14 +43,14 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	}
 	networkReturned := c.lacks&^own.Lacks != 0
 	lostOnlySomeNetworks := c.lacks == 0 && own.Lacks != 0 && !own.NoCarrier
-	c.restored.run(elapsed, networkReturned, t.Patience)
+	c.restored.run(elapsed, networkReturned, t.NoProgressTimeout)
 	c.firstBeacon.run(elapsed, lostOnlySomeNetworks, 2*BeaconEvery(t))
 	c.lacks = own.Lacks
 
 	peerIsBetter := f.Contact != InTouch && peer.recent() && peer.Ready && peer.betterThan(own.Lacks)
 	peerCouldStart := own.Movable &^ peer.Lacks &^ peer.Holds
-	c.peerBetter.run(elapsed, peerIsBetter, t.Patience)
-	c.peerCouldServe.run(elapsed, peerIsBetter && own.Lacks&peerCouldStart != 0, t.Patience)
+	c.peerBetter.run(elapsed, peerIsBetter, t.NoProgressTimeout)
+	c.peerCouldServe.run(elapsed, peerIsBetter && own.Lacks&peerCouldStart != 0, t.NoProgressTimeout)
 
 	switch {
 	case c.concession == notConceded && was.Apart() && c.peerCouldServe.running():
@@ -61,7 +61,7 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 		c.awaitData(elapsed, peerIsGone, dataWait)
 	case c.concession == conceded:
 		nobodyHasAddresses := own.Holds == 0 && own.PeerAddresses == Unanswered
-		c.awaitAddresses(elapsed, nobodyHasAddresses, t.Patience+o.peerRideOut())
+		c.awaitAddresses(elapsed, nobodyHasAddresses, t.NoProgressTimeout+o.peerRideOut())
 	}
 	f.PeerBetterConnected = c.peerBetter.running()
 	f.GivesWay = c.concession == conceded

@@ -140,7 +140,7 @@ func TestAddressesThatThePeerDoesNotTakeComeBack(t *testing.T) {
 		var c comparison
 		survey := Survey{PeerAddresses: answer, Lacks: 1, Movable: 3}
 		o := Observation{Survey: survey, PeerBeacon: PeerBeacon{true, 0, Beacon{Ready: true}}}
-		if !judged(&c, coarse.Patience, o).GivesWay {
+		if !judged(&c, coarse.NoProgressTimeout, o).GivesWay {
 			t.Error("the peer gets no time")
 		}
 		for range 20 {

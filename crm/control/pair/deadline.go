@@ -60,12 +60,12 @@ func splitDeadline(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 }
 
 // Shorten fits a ride-out into the budget.
-func (b Budget) Shorten(r lease.Reprieve) lease.Reprieve {
+func (b Budget) Shorten(r lease.RideOutSpec) lease.RideOutSpec {
 	switch {
 	case b.Wait == 0:
 		return r
 	case b.RideOut == 0:
-		return lease.Reprieve{}
+		return lease.RideOutSpec{}
 	}
 	r.Span = min(r.Span, b.RideOut)
 	return r

@@ -18,7 +18,7 @@ func TestDataIsTakenAtTheDeadline(t *testing.T) {
 	} {
 		timing, _ := lease.Derive(c.detectWithin)
 		b := splitDeadline(timing, c.deadline, c.rideOut)
-		promise := lease.Record{GiveUp: b.GiveUp, RideOut: b.Shorten(lease.Reprieve{Span: c.rideOut}).Record()}
+		promise := lease.Record{GiveUp: b.GiveUp, RideOut: b.Shorten(lease.RideOutSpec{Span: c.rideOut}).Record()}
 		scopes := Foresee(timing, Settings{Takeover: Everything, Delay: defaultDelay}, Side{Name: "a", Promise: promise}, Side{Name: "b", Promise: promise}).Scopes
 		got := scopes[len(scopes)-1].After
 		if WholeSeconds(got) != c.want || b.Wait != c.want || b.GiveUp < minStopTime+c.detectWithin {

@@ -89,7 +89,7 @@ func (o Observation) mustWithdraw(own Assessments) bool {
 // withdrawsFor returns how long a withdrawal lasts: long enough for a takeover, but finite, because that may fail.
 func (o Observation) withdrawsFor(t lease.Timing) time.Duration {
 	// One ride-out passes until this machine's addresses fall silent, and then one of the peer's.
-	span := 2*(t.DetectWithin+o.peerRideOut()) + t.Patience
+	span := 2*(t.DetectWithin+o.peerRideOut()) + t.NoProgressTimeout
 	if o.Settings.Takeover == Everything {
 		span += o.Promise.GiveUp // the time in which it stops its data resources
 	}

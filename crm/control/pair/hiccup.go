@@ -52,7 +52,7 @@ func (out *outage) update(elapsed time.Duration, was State, moved bool, o Observ
 		}
 	}
 
-	mayRejoinInTime := d.State.wantsToMeet() && out.lasted < rideOut+t.Patience
+	mayRejoinInTime := d.State.wantsToMeet() && out.lasted < rideOut+t.NoProgressTimeout
 	hasConsequences := moved || d.Actions.Fence || d.Facts.Withdrawn
 	out.quiet = out.quiet && withinRideOut && mayRejoinInTime && !hasConsequences
 	d.Facts.RidingOut = out.quiet

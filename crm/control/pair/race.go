@@ -129,7 +129,7 @@ func (r *race) followNetwork(elapsed time.Duration, o Observation, timing lease.
 		r.heardBriefly = o.Contact == OneWay
 		r.fencingWasOrdered = false
 	}
-	r.holdOff.run(elapsed, contactImproved || carrierReturned, timing.Patience)
+	r.holdOff.run(elapsed, contactImproved || carrierReturned, timing.NoProgressTimeout)
 	r.lastContact, r.hadNoCarrier = o.Contact, o.Survey.NoCarrier
 }
 

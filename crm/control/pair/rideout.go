@@ -74,7 +74,7 @@ type diskStall struct {
 // recover.
 func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
 	hangs := o.eitherDiskHangs(t)
-	s.recovery.run(elapsed, hangs, t.Patience)
+	s.recovery.run(elapsed, hangs, t.NoProgressTimeout)
 	s.lasted += elapsed
 	hasRecovered := logWorks && !hangs
 	if hasRecovered || s.recovery.over() {
@@ -82,7 +82,7 @@ func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observatio
 		return false
 	}
 	hasRideOut := o.Order.RideOut > 0
-	return o.Contact == InTouch && hasRideOut && s.lasted < lease.StallPatience
+	return o.Contact == InTouch && hasRideOut && s.lasted < lease.DiskStallTimeout
 }
 
 func (o Observation) diskHangs(t lease.Timing) bool { return o.WriteAge > t.Stall }

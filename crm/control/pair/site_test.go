@@ -12,7 +12,7 @@ import (
 const tick = time.Second
 
 var (
-	coarse    = lease.Timing{DetectWithin: tick, NodeLease: tick, Patience: 5 * tick}
+	coarse    = lease.Timing{DetectWithin: tick, NodeLease: tick, NoProgressTimeout: 5 * tick}
 	siteNames = [2]string{"a", "b"}
 	gateway   = []string{"gateway"}
 )
@@ -290,7 +290,7 @@ func (s *site) work(i int) {
 		me.machine.outage = outage{}
 		me.machine.flapping = flapping{}
 		d.Heartbeat.RidingOut = false
-		me.machine.logStalledFor = min(me.machine.logStalledFor, coarse.Patience+tick)
+		me.machine.logStalledFor = min(me.machine.logStalledFor, coarse.NoProgressTimeout+tick)
 		me.heard, me.sent = o.PeerHeartbeat, d.Heartbeat
 		me.sent.Seq, me.sent.Echo = 1, Stamp{}
 		me.actions, me.armed = d.Actions, d.Actions.Arm

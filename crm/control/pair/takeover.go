@@ -16,7 +16,7 @@ import (
 //
 // Quick resources, such as a lone virtual IP, are cheap to move. The ride-out is a grace period in which contact may
 // return. A machine concludes that it is cut off when no tie-breaker, a configured third host, answers its pings.
-// Timing.DetectWithin is the time in which a silent peer is noticed. Timing.Patience is some seconds longer.
+// Timing.DetectWithin is the time in which a silent peer is noticed. Timing.NoProgressTimeout is some seconds longer.
 
 // takeover has those timers. [Machine.Step] calls its methods once in each step, in the order of this file.
 type takeover struct {
@@ -40,15 +40,15 @@ type takeover struct {
 }
 
 // debounceSurvey sets [Facts.Survey] from the newest probes. A network that has returned still counts as down for
-// Timing.Patience, so that a machine whose cable is back hears its peer before it takes anything (rule P7).
+// Timing.NoProgressTimeout, so that a machine whose cable is back hears its peer before it takes anything (rule P7).
 func (k *takeover) debounceSurvey(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	survey := o.Survey
 	if !survey.done() { // the probes are not running, so all that was concluded from them is forgotten
 		*k = takeover{extraStopTime: k.extraStopTime, peerOutFor: k.peerOutFor}
 	}
-	k.tieBreakerDown.run(elapsed, survey.TieBreaker == Unanswered || f.Withdrawn, t.Patience)
-	k.neighbourDown.run(elapsed, survey.Neighbour == Unanswered, t.Patience)
-	k.carrierDown.run(elapsed, survey.NoCarrier, t.Patience)
+	k.tieBreakerDown.run(elapsed, survey.TieBreaker == Unanswered || f.Withdrawn, t.NoProgressTimeout)
+	k.neighbourDown.run(elapsed, survey.Neighbour == Unanswered, t.NoProgressTimeout)
+	k.carrierDown.run(elapsed, survey.NoCarrier, t.NoProgressTimeout)
 	switch {
 	case k.tieBreakerDown.running():
 		survey.TieBreaker = Unanswered

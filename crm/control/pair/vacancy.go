@@ -56,7 +56,7 @@ func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f
 	}
 	wait := vacancyWait(t)
 	if was == Yielded { // this machine has given the addresses up, so the peer goes first
-		wait += t.Patience + o.peerRideOut()
+		wait += t.NoProgressTimeout + o.peerRideOut()
 	}
 	observedFor := min(elapsed, t.DetectWithin) // a long pause of this machine confirms nothing
 	v.seenFor = min(v.seenFor+observedFor, wait)

@@ -84,7 +84,7 @@ func TestWhenAVacancyCounts(t *testing.T) {
 	}{
 		"it waits":         {Waiting, func(*Facts, time.Duration) {}, wait},
 		"it has booted":    {Newcomer, func(*Facts, time.Duration) {}, wait},
-		"it has yielded":   {Yielded, func(*Facts, time.Duration) {}, wait + timing.Patience},
+		"it has yielded":   {Yielded, func(*Facts, time.Duration) {}, wait + timing.NoProgressTimeout},
 		"and given data":   {Yielded, func(f *Facts, _ time.Duration) { f.Takeover = Everything }, never},
 		"it gives way":     {Yielded, func(f *Facts, _ time.Duration) { f.GivesWay = true }, never},
 		"it is outclaimed": {Yielded, func(f *Facts, _ time.Duration) { f.LostAddressConflict = true }, never},

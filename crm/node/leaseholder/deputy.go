@@ -26,7 +26,7 @@ const LeaveAlone time.Duration = -1
 // results stay in the executor's record, for the next daemon.
 func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	kept, ok := cfg.Store.Load()
-	if !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
+	if !ok || kept.End == 0 || kept.Policy.KeepsAll() || cfg.Note.Load() == LeaveAlone {
 		return nil
 	}
 	due := kept.End + kept.RideOut.Span

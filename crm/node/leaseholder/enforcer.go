@@ -80,7 +80,7 @@ func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 		return k.stopQuick(ctx)
 	}
 	// Apply the policy again if another lease has ended since, or if a live migration has arrived after the stops.
-	if k.since != s.rideOutEnd || k.done.Proves() && len(k.exec.Unspared()) > 0 {
+	if k.since != s.rideOutEnd || k.done.StopsAll() && len(k.exec.Unspared()) > 0 {
 		k.done = lease.NoPolicy
 	}
 	if !k.permit.fulfils(k.done, s.policy) {
@@ -174,7 +174,7 @@ func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) err
 // delivered waits briefly for the results of all operations to be in the cluster's log, and reports whether they are. When a node
 // returns, the DC deletes its history and probes everything. A late result would then make a resource seem active twice.
 func (k *Enforcer) delivered(ctx context.Context) bool {
-	if k.done.Keeps() {
+	if k.done.KeepsAll() {
 		return true // nothing was stopped, so old results are still true
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)

@@ -40,7 +40,7 @@ type Guard interface {
 }
 
 // Forever means that the end of the lease must not silence the addresses, because this node goes on without a
-// lease ([lease.Policy.Keeps]).
+// lease ([lease.Policy.KeepsAll]).
 const Forever = 365 * 24 * time.Hour
 
 // Store keeps the lease for the next run of the daemon. It must be empty after a reboot.
@@ -56,13 +56,13 @@ type Saved struct {
 	Incarnation uint64
 	// End is on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
 	End        time.Duration
-	Usual      time.Duration    // the usual length of this node's leases, without restart grants
-	Policy     lease.Policy     // what the node must do when the lease ends
-	Index      uint64           // the log index of the CIB that had this policy; an older CIB must not change the policy
-	Held       bool             // End and Policy are those of [Permit.Hold]; not saved: the caller of [New] knows it
-	Spared     lease.Spared     // what the policy leaves alone; zero unless the permit is held
-	RideOut    lease.Reprieve   // the ride-out that follows End
-	Deferrable lease.Primitives // the resources of an auxiliary whose stop waits for a DC
+	Usual      time.Duration     // the usual length of this node's leases, without restart grants
+	Policy     lease.Policy      // what the node must do when the lease ends
+	Index      uint64            // the log index of the CIB that had this policy; an older CIB must not change the policy
+	Held       bool              // End and Policy are those of [Permit.Hold]; not saved: the caller of [New] knows it
+	Spared     lease.Spared      // what the policy leaves alone; zero unless the permit is held
+	RideOut    lease.RideOutSpec // the ride-out that follows End
+	Deferrable lease.Primitives  // the resources of an auxiliary whose stop waits for a DC
 }
 
 // Permit is this node's right to run resources: its lease, and the ride-out, a grace period after the lease in which only the
@@ -105,7 +105,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Saved) *Permi
 	}
 	r := &Permit{cfg: cfg, incarnation: incarnation, changed: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
-	r.lease.AdoptReprieve(kept.RideOut)
+	r.lease.AdoptRideOut(kept.RideOut)
 	r.deferral.resources = kept.Deferrable
 	if kept != (Saved{}) {
 		if kept.Held || kept.Spared != (lease.Spared{}) {
@@ -133,7 +133,7 @@ func (r *Permit) unsettled() bool {
 
 // fulfils reports whether having applied the policy done also satisfies policy. A stop satisfies every policy.
 func (r *Permit) fulfils(done, policy lease.Policy) bool {
-	return done == policy || done.Proves() || done != lease.NoPolicy && policy == lease.PolicyIgnore
+	return done == policy || done.StopsAll() || done != lease.NoPolicy && policy == lease.PolicyIgnore
 }
 
 // expired reports whether there has been a lease, and it is over. The caller holds the lock.
@@ -272,7 +272,7 @@ func (r *Permit) Promise(p lease.Record, index uint64) {
 		r.index, r.heldBackSince, r.promised, r.policyIndex = index, 0, p.Policy, index
 	}
 	r.lease.Promise(p)
-	if r.state().policy != before.policy && r.ended() && !before.policy.Proves() {
+	if r.state().policy != before.policy && r.ended() && !before.policy.StopsAll() {
 		r.stricterSince = r.cfg.Clock()
 	}
 	if r.state().spared != before.spared && r.ended() { // what was spared must stop before a beat promises that
@@ -290,7 +290,7 @@ func (r *Permit) Promise(p lease.Record, index uint64) {
 // holdsBack reports whether a new, stricter policy must wait. Without a lease it would stop the resources at once. But a node
 // that reads such a change has just got its network back, and will most likely have a lease in a moment.
 func (r *Permit) holdsBack(policy lease.Policy) bool {
-	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.Proves() || r.lease.Policy().Proves() {
+	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.StopsAll() || r.lease.Policy().StopsAll() {
 		return false
 	}
 	now := r.cfg.Clock()
@@ -376,7 +376,7 @@ type permitState struct {
 	index         uint64 // of the CIB of the newest policy promised
 	guardReleased bool
 	spared        lease.Spared
-	rideOut       lease.Reprieve
+	rideOut       lease.RideOutSpec
 	deferrable    lease.Primitives
 }
 
@@ -417,7 +417,7 @@ func (r *Permit) state() permitState {
 		spared = r.spared
 		end, policy = max(end, r.heldUntil), lease.PolicyStop
 	}
-	rideOut := r.lease.Reprieve()
+	rideOut := r.lease.RideOut()
 	if r.heldUntil > 0 && r.rideOutCap > 0 {
 		rideOut.Span = min(rideOut.Span, max(r.rideOutCap-end, lease.Grain)) // a span of 0 would stop all resources at once
 	}
@@ -442,7 +442,7 @@ func (r *Permit) publish(s permitState) {
 	kept.Deferrable = s.deferrable
 	if s.due > s.rideOutEnd {
 		kept.End = s.due
-		kept.RideOut = lease.Reprieve{}
+		kept.RideOut = lease.RideOutSpec{}
 	}
 	_ = r.cfg.Store.Save(kept) // after an error, the next daemon merely cannot adopt the lease
 }
@@ -451,7 +451,7 @@ func (r *Permit) publish(s permitState) {
 func (r *Permit) renew(s permitState) {
 	switch {
 	case r.cfg.Guard == nil:
-	case s.guardReleased || s.policy.Keeps() || s.spared.Addresses:
+	case s.guardReleased || s.policy.KeepsAll() || s.spared.Addresses:
 		r.cfg.Guard.Renew(Forever)
 	default:
 		r.cfg.Guard.Renew(max(0, s.end-r.cfg.Clock()))

@@ -22,7 +22,7 @@ type lapse struct {
 // pendingLapse returns the lapse whose stops are due, and begins one if the lease has just ended. The caller holds r.mu.
 func (r *Permit) pendingLapse() lapse {
 	s := r.state()
-	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves() && s.deferrable == ""
+	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.StopsAll() && s.deferrable == ""
 	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.quickDone {
 		r.lapse = lapse{end: s.end, quick: s.rideOut.Quick}
 	}
@@ -62,7 +62,7 @@ func (r *Permit) Spares(instance string) bool {
 
 // Request sets the ride-out that the beats ask for, as read from the CIB at the index. It changes nothing without a lease,
 // or if that CIB is older than one that this daemon or an earlier run has read.
-func (r *Permit) Request(rideOut lease.Reprieve, index uint64) {
+func (r *Permit) Request(rideOut lease.RideOutSpec, index uint64) {
 	r.change(func() {
 		if index >= r.index && !r.expired() && r.lease.Request(rideOut) {
 			r.policyIndex = index

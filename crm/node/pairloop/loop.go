@@ -305,7 +305,7 @@ func (p *Loop) logLacksSome() bool { return p.marks.Dirty || len(p.carried) > 0 
 
 // Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Loop.Stay].
 func (p *Loop) Resign(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
 	defer cancel()
 	p.change(func() { p.leaving = true })
 	p.await(ctx, func() bool { return p.decision.ResignationIsOver() })

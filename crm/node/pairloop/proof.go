@@ -88,7 +88,7 @@ func (p *Loop) peerIsHeard() bool {
 
 // AwaitAlone waits until this machine has taken over as the only raft voter. Call it after a successful fencing of the peer.
 func (p *Loop) AwaitAlone(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
 	defer cancel()
 	if p.await(ctx, func() bool { return p.decision.State == pair.Alone }) {
 		return nil

@@ -35,7 +35,7 @@ func (s *Study) readRideOut() *RideOut {
 	}
 	r := &RideOut{Span: rideOut.Span.String()}
 	policy, _ := lease.ParsePolicy(v.Options().NoQuorumPolicy()) // the option has only valid values
-	if layout == division.Pair || policy.Proves() {
+	if layout == division.Pair || policy.StopsAll() {
 		r.Quick = strings.Fields(string(rideOut.Quick))
 	}
 	return r

@@ -150,7 +150,7 @@ func play(t *testing.T, s site) {
 			t.Fatalf("-keepalived +Systole:\n%s", diff)
 		}
 		if endsSplit {
-			seen[1].took = max(0, seen[1].took-timing.Patience) // a documented difference
+			seen[1].took = max(0, seen[1].took-timing.NoProgressTimeout) // a documented difference
 		}
 		if seen[1].took > seen[0].took+chance {
 			t.Log(slowStep)
