@@ -16,16 +16,16 @@ var leaseMutants = []mutant{
 		edits: withTiming("NodeLease = 4 * c.timing.DetectWithin")},
 	{name: "a late grant outlasts the newest beat", test: "crm/consensus/lease.TestLateGrantOfAWithdrawnRestart",
 		edits: []edit{
-			{"crm/consensus/lease/nodelease.go", "min(g.Length, max(n.usual, answered.restart))", "g.Length"},
+			{"crm/consensus/lease/nodelease.go", "min(g.Length, max(n.usualLength, answered.shortestRestart))", "g.Length"},
 		}},
 	{name: "W1 a deaf node is alive", test: provocation + "a_deaf_node",
-		edits: []edit{{"crm/consensus/lease/detector.go", "(hears || first)", "(true || hears || first)"}}},
+		edits: []edit{{"crm/consensus/lease/detector.go", "d.isHeardBy(b) || !n.hasSentBeat()", "true"}}},
 	{name: "W2 a node that does no work is alive", test: provocation + "a_node_without_streams",
 		edits: []edit{
-			{"crm/consensus/lease/health.go", "faultyFor >= timeout && majorityWorks", "false && majorityWorks"},
+			{"crm/consensus/lease/health.go", "faultyFor >= h.timing.NoProgressTimeout && ", "false && "},
 		}},
 	{name: "W5 a DC never steps down", test: provocation + "a_DC_without_streams",
 		edits: []edit{
-			{"crm/consensus/lease/health.go", "now-h.unfitSince < after", "true || now-h.unfitSince < after"},
+			{"crm/consensus/lease/health.go", "now-h.unfitSince < tolerated", "true || now-h.unfitSince < tolerated"},
 		}},
 }

@@ -29,7 +29,7 @@ var rideOutMutants = []mutant{
 		edits: []edit{{"crm/consensus/lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", ""}}},
 	{name: "R4 quick resources move before the lease ends", test: leaseClaim,
 		edits: []edit{
-			{"crm/consensus/lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.last) +"},
+			{"crm/consensus/lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.aliveAt) +"},
 		}},
 	{name: "R4 any digest will do", test: hiccupStory + "untied",
 		edits: []edit{{"crm/control/controller/rideout.go", "promised != c.quick.ids.Digest()", "false"}}},
@@ -40,7 +40,7 @@ var rideOutMutants = []mutant{
 	{name: "W7 absences do not add up", test: hiccupStory + "flapping",
 		edits: []edit{{"crm/consensus/lease/flapping.go", "n.absences = sum", "_ = sum"}}},
 	{name: "W7 a node is blamed for the switch", test: "crm/consensus/lease.TestSomeAbsencesAreNotTheFaultOfTheNode",
-		edits: []edit{{"crm/consensus/lease/flapping.go", "h.cutOff = now", ""}}},
+		edits: []edit{{"crm/consensus/lease/flapping.go", "h.leaderImpairedAt = now", ""}}},
 	{name: "W2 no patience after a boot", test: "crm/node.TestStallJustAfterABoot",
 		edits: []edit{{"crm/node/hiccup.go", "return h.dc.Elected == 0", "return false"}}},
 	{name: "a witness needs fencing", test: "integration/sim.TestDeadWitness",
@@ -78,5 +78,5 @@ var rideOutMutants = []mutant{
 	{name: "a guest that migrates runs twice", test: hiccupStory + "pair_migrates",
 		edits: []edit{{"crm/node/pairloop/meeting.go", "case a.Leaving:", "case false:"}}},
 	{name: "an overtaken order counts", test: "crm/consensus/lease.TestOvertakenOrderIsStale",
-		edits: []edit{{"crm/consensus/lease/nodelease.go", "n.ordered = beat", ""}}},
+		edits: []edit{{"crm/consensus/lease/nodelease.go", "n.newestOrderSeq = seq", ""}}},
 }

@@ -7,10 +7,26 @@ import (
 	"time"
 )
 
-// This file turns the messages of message.go into datagrams and back. A datagram has one byte for the version, then the
-// messages one after the other. A message has one byte for its kind, then its fields in the order of the struct: numbers as
-// varints, durations in nanoseconds, names with their length in one byte. Whoever changes the meaning of a field must raise
-// the version: a node ignores datagrams of a version that it does not know.
+// This file turns the messages of message.go into datagrams and back.
+//
+// A datagram has one byte for the version, then the messages one after the other. A message has one byte for its kind,
+// then its fields in the order of the struct. Numbers are varints, durations are nanoseconds, and a name begins with
+// its length in one byte. Whoever changes the meaning of a field must raise the version: a node ignores datagrams of a
+// version that it does not know.
+//
+// Fields that were added later cannot be appended, because older releases reject unknown kinds and extra bytes. But
+// those releases ignore a Renewed without names. So each newer field that is set travels in such a Renewed, called an
+// extra, beside its message:
+//
+//	position  extra                                         carries
+//	before    Renewed{Term: 1}                              Beat.Unreached
+//	before    Renewed{Commit: since}                        Renewed.Since
+//	before    Renewed{Sent: duration}                       Beat.Unanswered, Renew.Lease, Renewed.Lease
+//	after     Renewed{Term: 2, Sent: span, Commit: quick}   Beat.Record.RideOut; with zeros, Grant.RidesOut
+//	after     Renewed{Term: 3, Sent: writable}              Renewed.Writable; with zero, Beat.Stalled, Renew.Stalled
+//
+// Several extras of one message are in the order of this table.
+
 const (
 	wireVersion byte = 2
 	kindBeat    byte = 'b'
@@ -22,189 +38,238 @@ const (
 	kindRenewed byte = 'R'
 )
 
-// Release 1.4.0 rejects unknown kinds and extra bytes, but ignores a Renewed without names. So each field that was added later
-// travels in such an extra Renewed. For Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached it precedes
-// the message that the field belongs to. For Record.RideOut, Grant.RidesOut and the fields about disks it follows that message.
-
 // maxName is the longest node name in a message; host names have at most 255 bytes. So
 // a message has at most 600 bytes, and two of them always fit into transport.MaxDatagram.
 const maxName = 255
 
+// These make the extras of the table above. In an extra, Term is only a tag.
+func unreachedExtra() Renewed                  { return Renewed{Term: 1} }
+func sinceExtra(since time.Duration) Renewed   { return Renewed{Commit: uint64(since)} }
+func durationExtra(d time.Duration) Renewed    { return Renewed{Sent: d} }
+func rideOutExtra(r RideOut) Renewed           { return Renewed{Term: 2, Sent: r.Span, Commit: r.Quick} }
+func diskExtra(writable time.Duration) Renewed { return Renewed{Term: 3, Sent: writable} }
+
 // Encode writes messages into one datagram. Names longer than 255 bytes are cut: no node of a cluster can have one.
 func Encode(messages ...Message) []byte {
-	w := append(make(writer, 0, 160), wireVersion) // enough for usual names
+	w := make(writer, 0, 160) // enough for usual names
+	w.byte(wireVersion)
 	for _, m := range messages {
-		w.message(m)
+		switch m := m.(type) {
+		case Beat:
+			w.beat(m)
+		case Grant:
+			w.grant(m)
+		case Hello:
+			w.hello(m)
+		case Renew:
+			w.renew(m)
+		case Renewed:
+			w.renewed(m)
+		}
 	}
 	return w
 }
 
-func (w *writer) message(m Message) {
-	switch m := m.(type) {
-	case Beat:
-		if m.Unreached {
-			w.message(unreached)
-		}
-		w.lease(m.Unanswered)
-		kind := kindBeat
-		if m.Stopping {
-			kind = kindStop
-		}
-		*w = append(*w, kind)
-		w.name(m.Node)
-		w.number(m.Incarnation)
-		w.number(m.Seq)
-		w.span(m.Sent)
-		w.number(m.Term)
-		w.number(m.Applied)
-		*w = append(*w, byte(m.Record.Policy))
-		w.span(m.Record.GiveUp)
-		w.span(m.Record.Restart)
-		*w = append(*w, flag(m.Leaving))
-		if m.Record.RideOut.Supported {
-			w.message(rideOutExtra(m.Record.RideOut))
-		}
-		if m.Stalled {
-			w.message(diskExtra(0))
-		}
-	case Grant:
-		kind := kindGrant
-		if m.Interim {
-			kind = kindInterim
-		}
-		*w = append(*w, kind)
-		w.name(m.DC)
-		w.number(m.Term)
-		w.name(m.Node)
-		w.number(m.Incarnation)
-		w.number(m.Seq)
-		w.span(m.Length)
-		if m.RidesOut {
-			w.message(rideOutExtra(RideOut{}))
-		}
-	case Hello:
-		*w = append(*w, kindHello)
-		w.name(m.DC)
-		w.number(m.Term)
-	case Renew:
-		w.lease(m.Lease)
-		*w = append(*w, kindRenew)
-		w.name(m.Leader)
-		w.number(m.Term)
-		w.span(m.Sent)
-		if m.Stalled {
-			w.message(diskExtra(0))
-		}
-	case Renewed:
-		if m.Since > 0 {
-			w.message(Renewed{Commit: uint64(m.Since)})
-		}
-		w.lease(m.Lease)
-		*w = append(*w, kindRenewed)
-		w.name(m.Voter)
-		w.name(m.Leader)
-		w.number(m.Term)
-		w.span(m.Sent)
-		w.number(m.Commit)
-		if m.Writable > 0 {
-			w.message(diskExtra(m.Writable))
-		}
+// writer is a datagram that is being built.
+type writer []byte
+
+func (w *writer) beat(m Beat) {
+	if m.Unreached {
+		w.renewed(unreachedExtra())
+	}
+	if m.Unanswered > 0 {
+		w.renewed(durationExtra(m.Unanswered))
+	}
+	if m.Stopping {
+		w.byte(kindStop)
+	} else {
+		w.byte(kindBeat)
+	}
+	w.name(m.Node)
+	w.number(m.Incarnation)
+	w.number(m.Seq)
+	w.duration(m.Sent)
+	w.number(m.Term)
+	w.number(m.Applied)
+	w.byte(byte(m.Record.Policy))
+	w.duration(m.Record.GiveUp)
+	w.duration(m.Record.Restart)
+	w.flag(m.Leaving)
+	if m.Record.RideOut.Supported {
+		w.renewed(rideOutExtra(m.Record.RideOut))
+	}
+	if m.Stalled {
+		w.renewed(diskExtra(0))
+	}
+}
+
+func (w *writer) grant(m Grant) {
+	if m.Interim {
+		w.byte(kindInterim)
+	} else {
+		w.byte(kindGrant)
+	}
+	w.name(m.DC)
+	w.number(m.Term)
+	w.name(m.Node)
+	w.number(m.Incarnation)
+	w.number(m.Seq)
+	w.duration(m.Length)
+	if m.RidesOut {
+		w.renewed(rideOutExtra(RideOut{}))
+	}
+}
+
+func (w *writer) hello(m Hello) {
+	w.byte(kindHello)
+	w.name(m.DC)
+	w.number(m.Term)
+}
+
+func (w *writer) renew(m Renew) {
+	if m.Lease > 0 {
+		w.renewed(durationExtra(m.Lease))
+	}
+	w.byte(kindRenew)
+	w.name(m.Leader)
+	w.number(m.Term)
+	w.duration(m.Sent)
+	if m.Stalled {
+		w.renewed(diskExtra(0))
+	}
+}
+
+// renewed writes a Renewed, or an extra. An extra sets none of the newer fields, so the recursion ends there.
+func (w *writer) renewed(m Renewed) {
+	if m.Since > 0 {
+		w.renewed(sinceExtra(m.Since))
+	}
+	if m.Lease > 0 {
+		w.renewed(durationExtra(m.Lease))
+	}
+	w.byte(kindRenewed)
+	w.name(m.Voter)
+	w.name(m.Leader)
+	w.number(m.Term)
+	w.duration(m.Sent)
+	w.number(m.Commit)
+	if m.Writable > 0 {
+		w.renewed(diskExtra(m.Writable))
+	}
+}
+
+func (w *writer) byte(b byte)              { *w = append(*w, b) }
+func (w *writer) number(n uint64)          { *w = binary.AppendUvarint(*w, n) }
+func (w *writer) duration(d time.Duration) { w.number(uint64(max(d, 0))) }
+
+func (w *writer) name(s string) {
+	s = s[:min(len(s), maxName)]
+	w.byte(byte(len(s)))
+	*w = append(*w, s...)
+}
+
+func (w *writer) flag(set bool) {
+	if set {
+		w.byte(1)
+	} else {
+		w.byte(0)
 	}
 }
 
 // Decode reads what Encode wrote. An unknown version or kind, a truncated message and extra bytes are errors.
-func Decode(b []byte) ([]Message, error) {
-	if len(b) < 2 {
-		return nil, fmt.Errorf("lease message of %d bytes is too short", len(b))
+func Decode(datagram []byte) ([]Message, error) {
+	if len(datagram) < 2 {
+		return nil, fmt.Errorf("lease message of %d bytes is too short", len(datagram))
 	}
-	if b[0] != wireVersion {
-		return nil, fmt.Errorf("lease message has version %d, but this node understands only version %d: upgrade the older node", b[0], wireVersion)
+	if datagram[0] != wireVersion {
+		return nil, fmt.Errorf("lease message has version %d, but this node understands only version %d: "+
+			"upgrade the older node", datagram[0], wireVersion)
 	}
-	r := reader{rest: b[1:]}
+	r := reader{rest: datagram[1:]}
 	var messages []Message
 	for len(r.rest) > 0 {
-		kind := r.byte()
-		m := r.message(kind)
-		// Extra messages that precede a message carry its newer fields. Those that follow it are left to appendOrMerge.
-		since, hasSince := sinceOf(m)
-		isUnreached := m == unreached
-		if hasSince || isUnreached {
-			m = r.message(r.byte())
-		}
-		if length, ok := leaseOf(m); ok {
-			switch next := r.message(r.byte()).(type) {
-			case Beat:
-				next.Unanswered = length
-				m = next
-			case Renew:
-				next.Lease = length
-				m = next
-			case Renewed:
-				next.Lease = length
-				m = next
-			default:
-				r.bad = true
-			}
-		}
-		if hasSince {
-			next, ok := m.(Renewed)
-			next.Since = since
-			m, r.bad = next, r.bad || !ok
-		}
-		if isUnreached {
-			next, ok := m.(Beat)
-			next.Unreached = true
-			m, r.bad = next, r.bad || !ok
-		}
+		kind := r.rest[0]
+		m := r.messageWithLeadingExtras()
 		if m == nil {
 			return nil, fmt.Errorf("lease message of unknown kind %q", kind)
 		}
-		if r.bad {
+		if r.malformed {
 			return nil, fmt.Errorf("lease message of kind %q is malformed", kind)
 		}
-		messages = appendOrMerge(messages, m)
+		if last := len(messages) - 1; last >= 0 {
+			if merged, fits := withTrailingExtra(messages[last], m); fits {
+				messages[last] = merged
+				continue
+			}
+		}
+		messages = append(messages, m)
 	}
 	return messages, nil
 }
 
-// message reads the fields of one message; nil when the kind is unknown.
-func (r *reader) message(kind byte) Message {
-	switch kind {
-	case kindBeat, kindStop:
-		return Beat{
-			Node: r.name(), Incarnation: r.number(), Seq: r.number(), Sent: r.span(), Term: r.number(), Applied: r.number(),
-			Record: Record{Policy: r.policy(), GiveUp: r.span(), Restart: r.span()}, Leaving: r.flag(), Stopping: kind == kindStop,
-		}
-	case kindGrant, kindInterim:
-		return Grant{DC: r.name(), Term: r.number(), Node: r.name(), Incarnation: r.number(), Seq: r.number(), Length: r.span(), Interim: kind == kindInterim}
-	case kindHello:
-		return Hello{DC: r.name(), Term: r.number()}
-	case kindRenew:
-		return Renew{Leader: r.name(), Term: r.number(), Sent: r.span()}
-	case kindRenewed:
-		return Renewed{Voter: r.name(), Leader: r.name(), Term: r.number(), Sent: r.span(), Commit: r.number()}
-	}
-	return nil
+// reader reads one field after the other. After an error it sets malformed, and goes on.
+type reader struct {
+	rest      []byte
+	malformed bool
 }
 
-// lease writes the extra message for a field that was added later, if the field is set.
-func (w *writer) lease(length time.Duration) {
-	if length > 0 {
-		w.message(Renewed{Sent: length})
+// messageWithLeadingExtras reads a message with the extras that come before it; nil if its kind is unknown.
+func (r *reader) messageWithLeadingExtras() Message {
+	first := r.message()
+	extra, _ := first.(Renewed) // zero for another kind, and zero is no extra
+	since := time.Duration(extra.Commit)
+	switch {
+	case extra == unreachedExtra():
+		beat, isBeat := r.resolveDurationExtra(r.message()).(Beat)
+		r.require(isBeat)
+		beat.Unreached = true
+		return beat
+	case since > 0 && extra == sinceExtra(since):
+		renewed, isRenewed := r.resolveDurationExtra(r.message()).(Renewed)
+		r.require(isRenewed)
+		renewed.Since = since
+		return renewed
 	}
+	return r.resolveDurationExtra(first)
 }
 
-// unreached is the extra message for Beat.Unreached.
-var unreached = Renewed{Term: 1}
+// resolveDurationExtra returns m, unless m is a durationExtra. Then it reads the next message, and returns that with
+// the duration filled in.
+func (r *reader) resolveDurationExtra(m Message) Message {
+	extra, _ := m.(Renewed)
+	isDurationExtra := extra.Sent > 0 && extra == durationExtra(extra.Sent)
+	if !isDurationExtra {
+		return m
+	}
+	switch next := r.message().(type) {
+	case Beat:
+		next.Unanswered = extra.Sent
+		return next
+	case Renew:
+		next.Lease = extra.Sent
+		return next
+	case Renewed:
+		next.Lease = extra.Sent
+		return next
+	}
+	r.malformed = true
+	return m
+}
 
-// rideOutExtra is the extra message for Record.RideOut, and with the zero value for Grant.RidesOut.
-func rideOutExtra(r RideOut) Renewed { return Renewed{Term: 2, Sent: r.Span, Commit: r.Quick} }
+// withTrailingExtra merges next into m, if next is an extra that belongs to m. It fits only where Encode would have
+// written it: once, and in the right order.
+func withTrailingExtra(m, next Message) (merged Message, fits bool) {
+	extra, _ := next.(Renewed)
+	if extra == diskExtra(extra.Sent) {
+		return withDiskExtra(m, extra.Sent)
+	}
+	if rideOut := (RideOut{Supported: true, Span: extra.Sent, Quick: extra.Commit}); extra == rideOutExtra(rideOut) {
+		return withRideOutExtra(m, rideOut)
+	}
+	return m, false
+}
 
-// diskExtra is the extra message for Renewed.Writable, and with 0 for Beat.Stalled and Renew.Stalled.
-func diskExtra(writable time.Duration) Renewed { return Renewed{Term: 3, Sent: writable} }
-
-// withDisk puts the value of a diskExtra into the message before it; false if it does not belong there.
-func withDisk(m Message, writable time.Duration) (_ Message, fits bool) {
+func withDiskExtra(m Message, writable time.Duration) (merged Message, fits bool) {
 	switch m := m.(type) {
 	case Beat:
 		fits = !m.Stalled && writable == 0
@@ -222,73 +287,56 @@ func withDisk(m Message, writable time.Duration) (_ Message, fits bool) {
 	return m, false
 }
 
-// appendOrMerge appends m to messages. If m is a rideOutExtra or diskExtra for the last message, it merges m into that instead.
-func appendOrMerge(messages []Message, m Message) []Message {
-	extra, _ := m.(Renewed)
-	end := len(messages) - 1
-	if end >= 0 && extra == diskExtra(extra.Sent) {
-		if merged, ok := withDisk(messages[end], extra.Sent); ok {
-			return append(messages[:end], merged)
-		}
-	}
-	rideOut := RideOut{Supported: true, Span: extra.Sent, Quick: extra.Commit}
-	if len(messages) == 0 || extra != rideOutExtra(rideOut) {
-		return append(messages, m)
-	}
-	earlier := messages[:len(messages)-1]
-	switch last := messages[len(earlier)].(type) {
+func withRideOutExtra(m Message, rideOut RideOut) (merged Message, fits bool) {
+	switch m := m.(type) {
 	case Beat:
-		if !last.Record.RideOut.Supported && !last.Stalled {
-			last.Record.RideOut = rideOut
-			return append(earlier, last)
-		}
+		fits = !m.Record.RideOut.Supported && !m.Stalled // the extra for Stalled would come after this one
+		m.Record.RideOut = rideOut
+		return m, fits
 	case Grant:
-		if !last.RidesOut && extra == rideOutExtra(RideOut{}) {
-			last.RidesOut = true
-			return append(earlier, last)
+		fits = !m.RidesOut && rideOut.Span == 0 && rideOut.Quick == 0
+		m.RidesOut = true
+		return m, fits
+	}
+	return m, false
+}
+
+// message reads one message without its extras; nil if its kind is unknown. Go evaluates the calls in each literal from
+// left to right, which is the order in the datagram.
+func (r *reader) message() Message {
+	switch kind := r.byte(); kind {
+	case kindBeat, kindStop:
+		return Beat{
+			Node: r.name(), Incarnation: r.number(), Seq: r.number(), Sent: r.duration(),
+			Term: r.number(), Applied: r.number(),
+			Record:  Record{Policy: r.policy(), GiveUp: r.duration(), Restart: r.duration()},
+			Leaving: r.flag(), Stopping: kind == kindStop,
 		}
+	case kindGrant, kindInterim:
+		return Grant{
+			DC: r.name(), Term: r.number(), Node: r.name(), Incarnation: r.number(), Seq: r.number(),
+			Length: r.duration(), Interim: kind == kindInterim,
+		}
+	case kindHello:
+		return Hello{DC: r.name(), Term: r.number()}
+	case kindRenew:
+		return Renew{Leader: r.name(), Term: r.number(), Sent: r.duration()}
+	case kindRenewed:
+		return Renewed{Voter: r.name(), Leader: r.name(), Term: r.number(), Sent: r.duration(), Commit: r.number()}
 	}
-	return append(messages, m)
+	return nil
 }
 
-// leaseOf returns the value in a message written by lease; ok is false for any other message.
-func leaseOf(m Message) (length time.Duration, ok bool) {
-	r, _ := m.(Renewed)
-	return r.Sent, r.Sent > 0 && r == Renewed{Sent: r.Sent}
-}
-
-// sinceOf returns the value of Renewed.Since in an extra message; ok is false for any other message.
-func sinceOf(m Message) (since time.Duration, ok bool) {
-	r, _ := m.(Renewed)
-	ok = 0 < r.Commit && r.Commit <= math.MaxInt64 && r == Renewed{Commit: r.Commit}
-	return time.Duration(r.Commit), ok
-}
-
-type writer []byte
-
-func (w *writer) name(s string) {
-	s = s[:min(len(s), maxName)]
-	*w = append(append(*w, byte(len(s))), s...)
-}
-func (w *writer) number(n uint64)      { *w = binary.AppendUvarint(*w, n) }
-func (w *writer) span(d time.Duration) { w.number(uint64(max(d, 0))) }
-
-func flag(b bool) byte {
-	if b {
-		return 1
+// require marks the datagram as malformed unless ok is true.
+func (r *reader) require(ok bool) {
+	if !ok {
+		r.malformed = true
 	}
-	return 0
-}
-
-// reader reads one field after the other. Once a field is malformed, bad is true.
-type reader struct {
-	rest []byte
-	bad  bool
 }
 
 func (r *reader) byte() byte {
 	if len(r.rest) == 0 {
-		r.bad = true
+		r.malformed = true
 		return 0
 	}
 	b := r.rest[0]
@@ -297,30 +345,32 @@ func (r *reader) byte() byte {
 }
 
 func (r *reader) name() string {
-	n := int(r.byte())
-	if n > len(r.rest) {
-		r.bad = true
+	length := int(r.byte())
+	if length > len(r.rest) {
+		r.malformed = true
 		return ""
 	}
-	s := string(r.rest[:n])
-	r.rest = r.rest[n:]
+	s := string(r.rest[:length])
+	r.rest = r.rest[length:]
 	return s
 }
 
 func (r *reader) number() uint64 {
 	n, used := binary.Uvarint(r.rest)
-	if used <= 0 || used > 1 && r.rest[used-1] == 0 { // truncated, too large, or not the shortest form
-		r.bad = true
+	truncatedOrTooLarge := used <= 0
+	padded := used > 1 && r.rest[used-1] == 0 // not the shortest form
+	if truncatedOrTooLarge || padded {
+		r.malformed = true
 		return 0
 	}
 	r.rest = r.rest[used:]
 	return n
 }
 
-func (r *reader) span() time.Duration {
+func (r *reader) duration() time.Duration {
 	n := r.number()
 	if n > math.MaxInt64 {
-		r.bad = true
+		r.malformed = true
 		return 0
 	}
 	return time.Duration(n)
@@ -328,16 +378,12 @@ func (r *reader) span() time.Duration {
 
 func (r *reader) policy() Policy {
 	p := Policy(r.byte())
-	if int(p) >= len(policyNames) {
-		r.bad = true
-	}
+	r.require(int(p) < len(policyNames))
 	return p
 }
 
 func (r *reader) flag() bool {
 	b := r.byte()
-	if b > 1 {
-		r.bad = true
-	}
+	r.require(b <= 1)
 	return b == 1
 }

@@ -2,7 +2,8 @@ package lease
 
 import "time"
 
-// This file gives the DC an early warning about a node that is not lost yet, so that it starts nothing there (rule W6).
+// This file gives the DC (the cluster's coordinator) an early warning about a node that is not lost yet. The DC plans
+// no start on a node that is about to lose its lease, and avoids one whose disk stalls (rule W6 in DESIGN.md).
 
 // Condition has the reasons not to start a resource on a node that is otherwise ready.
 type Condition struct {
@@ -13,9 +14,13 @@ type Condition struct {
 // Condition returns the condition of a node. It is zero for a node that is not ready.
 func (d *Detector) Condition(now time.Duration, node string) Condition {
 	n := d.nodes[node]
-	if n == nil || n.state != ready || n.gone || n.record.Restart > 0 {
+	if n == nil || n.state != ready || n.gone {
 		return Condition{}
 	}
-	ending := now-n.last > d.timing.NodeLease-2*d.timing.Beat
-	return Condition{Unleased: ending || !d.isHeardBy(n.beat), Stalled: n.beat.Stalled}
+	if n.record.Restart > 0 { // it has a longer lease while it restarts its daemon, so silence is expected
+		return Condition{}
+	}
+	leaseLeft := d.timing.NodeLease - (now - n.aliveAt)
+	leaseEndsSoon := leaseLeft < 2*d.timing.Beat
+	return Condition{Unleased: leaseEndsSoon || !d.isHeardBy(n.beat), Stalled: n.beat.Stalled}
 }

@@ -2,15 +2,26 @@ package lease
 
 import "time"
 
-// This file computes when the [Detector] moves a silent node to its next state (rules N3, N4, R4 and R5): suspect (its beats are
-// missing), lapsed (its lease is over), lost (the ride-out, a grace period after the lease, is over too), silenced (its virtual
-// IPs are down), timed out (all its resources have stopped). Quick resources are those that may move as soon as it has lapsed.
+// This file computes when the [Detector] moves a silent node to its next state. The DC (the cluster's coordinator)
+// cannot ask such a node whether its resources have stopped, so it waits until they must have.
+//
+// A node renews its lease with datagrams called beats. When the lease ends, the node stops its quick resources, such as
+// virtual IPs. It keeps the others for a grace period, the ride-out. Then its policy (no-quorum-policy) is due, and it
+// has a further time, the give-up bound, to stop them. The DC follows that in these states:
+//
+//	suspect   the node's beats are missing
+//	lapsed    its lease is over, so its quick resources may start elsewhere
+//	lost      its ride-out is over too, so it may be fenced
+//	silenced  its policy is due, and its virtual IPs are down
+//	timedOut  its give-up bound is over, which proves that all its resources have stopped
+//
+// A state is skipped if the next one is due no later. The rule numbers are those of DESIGN.md.
 
 // deadline is the moment at which a node that stays silent enters a state.
 type deadline struct {
 	at    time.Duration
 	state nodeState
-	event EventKind
+	event EventKind // reports that state
 }
 
 // nextDeadline returns the next state change of a node that stays silent, or false if there is none.
@@ -18,114 +29,144 @@ func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	if n.gone {
 		return deadline{}, false
 	}
-	suspectAt, leaseEnd := d.silence(name, n)
-	lostAt := d.lostAt(n, suspectAt)
-	lapsedAt := leaseEnd + d.timing.GiveUp
-	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.StopsAll()
-	if hasQuick && n.verdict == Broken && !d.fencing { // report lapsed before lost, or the quick resources would wait for the ride-out
-		lostAt = max(lostAt, lapsedAt+1)
-	}
-	silencedAt := d.policyDue(name, n) + d.timing.GiveUp
-	provenAt := d.policyDue(name, n) + d.giveUp(n)
 	switch n.state {
-	case waiting, ready:
-		if suspectAt < lostAt {
-			return deadline{suspectAt, suspect, NodeSuspect}, true
-		}
-		return deadline{lostAt, lost, NodeLost}, true
-	case suspect, lapsed:
-		if n.state == suspect && n.record.Policy.StopsAll() && lapsedAt < lostAt {
-			return deadline{lapsedAt, lapsed, NodeLapsed}, true
-		}
-		return deadline{lostAt, lost, NodeLost}, true
+	case waiting, ready, suspect, lapsed:
+		return d.nextDeadlineUntilLost(name, n), true
 	case lost, silenced:
-		if n.state == lost && silencedAt < provenAt {
-			return deadline{silencedAt, silenced, NodeSilenced}, d.proves(n)
-		}
-		return deadline{provenAt, timedOut, NodeProven}, d.proves(n)
+		return d.nextDeadlineAfterLoss(name, n), d.timeoutIsProof(n)
 	}
 	return deadline{}, false
 }
 
-// silence returns when a node that stays silent becomes suspect, and when its lease has surely ended.
-func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd time.Duration) {
-	longest := d.longest(n)
-	if name == d.former && n.beat.Seq == 0 { // the former DC, which has not been heard in this term
-		end := d.elected + d.timing.FormerDC
-		if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
-			end = d.elected + Stretch(longest)
-		}
-		if d.answeredKnown {
-			end = min(end, d.answered+Stretch(longest))
-		}
-		if d.fencing {
-			// Fencing need not wait for the end of a lease. The voters had not heard the former DC for Timing.Promise when they elected
-			// this node, so that part of detect-within had already passed.
-			return d.elected + d.timing.DetectWithin - d.timing.Promise, end
-		}
-		return end + d.timing.GiveUp, end
+// nextDeadlineUntilLost returns when a node becomes suspect, lapsed or lost.
+func (d *Detector) nextDeadlineUntilLost(name string, n *trackedNode) deadline {
+	suspectAt, leaseEnd := d.suspectAndLeaseEnd(name, n)
+	lapsedAt := leaseEnd + d.timing.GiveUp
+	lostAt := d.lostAt(n, suspectAt)
+
+	// A broken node is lost at once, which would skip the state lapsed. Without fencing, its quick resources would then
+	// wait for the whole ride-out. So it is lost only just after it has lapsed.
+	stopsAll := n.record.Policy.StopsAll()
+	hasQuickResources := n.record.RideOut.Quick != 0 && stopsAll
+	if hasQuickResources && n.verdict == Broken && !d.fencingEnabled {
+		lostAt = max(lostAt, lapsedAt+time.Nanosecond)
 	}
-	restart, last := n.record.Restart, n.last
-	if restart > 0 && n.acknowledged && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
-		restart, last = 0, max(last, n.restartEnded) // the node has given its restart grant back, even if that is never committed
+
+	switch {
+	case !n.state.isRidingOut() && suspectAt < lostAt:
+		return deadline{suspectAt, suspect, NodeSuspect}
+	case n.state == suspect && stopsAll && lapsedAt < lostAt:
+		return deadline{lapsedAt, lapsed, NodeLapsed}
 	}
-	suspectAt = last + max(d.timing.DetectWithin, Stretch(restart))
-	// An earlier DC may have granted a longer lease until this DC was elected (rule N4). A node that
-	// comes back from a restart grant also keeps a lease of that length.
-	return suspectAt, max(suspectAt, n.restartEnded+Stretch(max(longest, restart)))
+	return deadline{lostAt, lost, NodeLost}
 }
 
-// lostAt returns when the DC stops waiting for a node's return. It affects only timing: safety depends on policyDue.
+// nextDeadlineAfterLoss returns when a lost node is silenced, or has timed out.
+func (d *Detector) nextDeadlineAfterLoss(name string, n *trackedNode) deadline {
+	policyDue := d.policyDue(name, n)
+	silencedAt := policyDue + d.timing.GiveUp
+	timedOutAt := policyDue + d.giveUpBound(n)
+	if n.state == lost && silencedAt < timedOutAt {
+		return deadline{silencedAt, silenced, NodeSilenced}
+	}
+	return deadline{timedOutAt, timedOut, NodeProven}
+}
+
+// suspectAndLeaseEnd returns when a node that stays silent becomes suspect, and when its lease has surely ended.
+func (d *Detector) suspectAndLeaseEnd(name string, n *trackedNode) (suspectAt, leaseEnd time.Duration) {
+	if name == d.formerDC && !n.hasSentBeat() {
+		return d.formerDCSuspectAndLeaseEnd(n)
+	}
+
+	// A restart grant is a longer lease, for a restart of the daemon. A node gives it back with a beat that no longer
+	// asks for it. That counts even if it is never committed.
+	restartGrant, silentSince := n.record.Restart, n.aliveAt
+	asksForNone := n.acknowledgedTerm && n.hasSentBeat() && n.beat.Record.Restart == 0
+	if restartGrant > 0 && asksForNone {
+		restartGrant, silentSince = 0, max(silentSince, n.longLeaseFrom)
+	}
+
+	// A node is missed detect-within after its last beat, or after its restart grant if that is longer (rule N3).
+	suspectAt = silentSince + max(d.timing.DetectWithin, Stretch(restartGrant))
+	// An earlier DC may have granted a longer lease than this one does, so wait for that too (rule N4).
+	longLeaseEnd := n.longLeaseFrom + Stretch(max(d.longestLease(n), restartGrant))
+	return suspectAt, max(suspectAt, longLeaseEnd)
+}
+
+// formerDCSuspectAndLeaseEnd is suspectAndLeaseEnd for the previous DC, while it has sent no beat in this term. Its
+// lease was renewed by the voters' answers, and those ended some time before this node was elected.
+func (d *Detector) formerDCSuspectAndLeaseEnd(n *trackedNode) (suspectAt, leaseEnd time.Duration) {
+	longest := d.longestLease(n)
+	leaseEnd = d.electedAt + d.timing.FormerDC
+	if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
+		leaseEnd = d.electedAt + Stretch(longest)
+	}
+	if d.knowsLastOlderAnswer {
+		leaseEnd = min(leaseEnd, d.lastOlderAnswer+Stretch(longest))
+	}
+	if d.fencingEnabled {
+		// Fencing need not wait for the end of a lease. The voters had not heard the former DC for Timing.Promise when
+		// they elected this node, so that part of detect-within had already passed.
+		return d.electedAt + d.timing.DetectWithin - d.timing.Promise, leaseEnd
+	}
+	return leaseEnd + d.timing.GiveUp, leaseEnd
+}
+
+// lostAt returns when the DC stops waiting for the return of a suspect node: usually after its ride-out (rule R4). An
+// early loss is harmless, because it is no proof; safety depends on policyDue.
 func (d *Detector) lostAt(n *trackedNode, suspectAt time.Duration) time.Duration {
-	if n.writtenOff || n.seenOff || n.verdict == Broken {
+	if n.skipsRideOut || n.poweredOff || n.verdict == Broken {
 		return suspectAt
 	}
-	return max(suspectAt+n.record.RideOut.Span, n.stopping.until)
+	return max(suspectAt+n.record.RideOut.Span, n.stopping.noFencingUntil)
 }
 
 // policyDue is when a silent node has surely begun to act on its policy.
 func (d *Detector) policyDue(name string, n *trackedNode) time.Duration {
-	_, leaseEnd := d.silence(name, n)
+	_, leaseEnd := d.suspectAndLeaseEnd(name, n)
 	return leaseEnd + Stretch(n.record.RideOut.Span)
 }
 
-// giveUp returns how long the node needs to stop its resources. A longer time counts as soon as a beat reports it.
-func (d *Detector) giveUp(n *trackedNode) time.Duration {
+// giveUpBound returns how long the node needs to stop its resources. A longer time counts as soon as a beat reports it.
+func (d *Detector) giveUpBound(n *trackedNode) time.Duration {
 	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
-// SkipRideOut sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced anyway.
-func (d *Detector) SkipRideOut(node string, off bool) {
+// SkipRideOut sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced
+// anyway.
+func (d *Detector) SkipRideOut(node string, skip bool) {
 	if n := d.nodes[node]; n != nil {
-		n.writtenOff = off
+		n.skipsRideOut = skip
 	}
 }
 
-// NotePoweredOff ends the wait for a suspect node, because its fence device says that it has no power. That is no proof.
+// NotePoweredOff ends the wait for a suspect node, because its fence device says that it has no power. That is no
+// proof.
 func (d *Detector) NotePoweredOff(node string) {
-	if n := d.nodes[node]; n != nil && n.state.ridesOut() {
-		n.seenOff = true
+	if n := d.nodes[node]; n != nil && n.state.isRidingOut() {
+		n.poweredOff = true
 	}
 }
 
 // stopNotice delays the fencing of a lost node whose beats say that it is stopping its resources.
 type stopNotice struct {
-	limit time.Duration // the stops are late from then on
-	until time.Duration // the node is not fenced before
+	noFencingUntil time.Duration // each such beat moves it on, up to limit
+	limit          time.Duration // when the stops are overdue; 0 before the first such beat
 }
 
-// takeStoppingBeat handles a beat that asks for no lease, because its node is stopping its resources (rule R5).
-func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, valid bool) (answer Message, ok bool) {
+// takeStoppingBeat handles a beat that asks for no lease, because its node is stopping its resources. While such beats
+// arrive, the DC does not fence the node, unless the stops are overdue (rule R5).
+func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, hasDCLease bool) (_ Message, ok bool) {
 	if !d.isHeardBy(b) {
-		return Hello{DC: d.dc, Term: d.term}, valid
+		return Hello{DC: d.dc, Term: d.term}, hasDCLease
 	}
-	if !d.fencing || n.verdict == Broken {
+	if !d.fencingEnabled || n.verdict == Broken {
 		return nil, false
 	}
 	if n.stopping.limit == 0 {
-		n.stopping.limit = now + max(d.giveUp(n), b.Record.GiveUp) + d.timing.NoProgressTimeout
+		n.stopping.limit = now + max(d.giveUpBound(n), b.Record.GiveUp) + d.timing.NoProgressTimeout
 	}
-	n.stopping.until = min(now+2*d.timing.DetectWithin, n.stopping.limit)
+	n.stopping.noFencingUntil = min(now+2*d.timing.DetectWithin, n.stopping.limit)
 	return nil, false
 }
 
@@ -144,9 +185,9 @@ func (d *Detector) Presence(now time.Duration, node string) Presence {
 	switch {
 	case n == nil:
 		return Absent
-	case n.state == ready, n.state.ridesOut():
+	case n.state == ready, n.state.isRidingOut():
 		return Present
-	case now < n.stopping.until:
+	case now < n.stopping.noFencingUntil:
 		return Stopping
 	}
 	return Absent

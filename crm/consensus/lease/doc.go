@@ -1,13 +1,20 @@
-// Package lease decides which node may give orders as DC and which nodes may run services. It has the promises of
-// the voters ([Voter]), the DC's own lease ([Leader]), the detector of lost nodes ([Detector]), the judge of their work
-// ([Health]) and the lease of each node ([NodeLease]).
+// Package lease decides which node may give orders, and which nodes may run services.
 //
-// The caller passes the current time to each method; this package never reads a clock, starts a goroutine
-// or takes a lock. A time is a [time.Duration] on the [Clock] of the node. It must never be compared with a
-// time of another node. Only one goroutine at a time may use a value: crm/consensus/store uses [Voter] and [Leader]
-// under the lock of its gate, crm/node uses [Detector] and [NodeLease].
+// Both need a lease: a permission that ends by itself unless it is renewed. A node that is cut off therefore stops on
+// its own, and the others know how long to wait for that. There are two kinds:
 //
-// DESIGN.md beside this file has the protocol, the rules that comments cite (V1 to W5), and why it is safe.
+//   - The DC (designated coordinator) is the raft leader that plans and gives orders. It holds the DC lease, which
+//     rests on promises by a majority of the raft voters to elect nobody else. [Voter] keeps such a promise, and
+//     [Leader] counts them.
+//   - Each node holds a node lease ([NodeLease]). It asks for a renewal in a datagram called a beat, which the DC
+//     answers with a grant. On the DC, [Detector] answers the beats and finds the nodes that are lost, and [Health]
+//     finds those that send beats but do no work.
+//
+// The caller passes the current time to each method; this package never reads a clock, starts a goroutine or takes a
+// lock. A time is a [time.Duration] on the [Clock] of the node. It must never be compared with a time of another node.
+// Only one goroutine at a time may use a value.
+//
+// DESIGN.md beside this file has the protocol, the rules that comments cite (V1 to W7), and why it is safe.
 package lease
 
 import "time"

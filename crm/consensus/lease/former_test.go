@@ -135,7 +135,7 @@ func former(seed uint64, without string) (late, gain time.Duration) {
 		}
 		for _, e := range dc.Tick(clocks["y"]()) {
 			if e.Kind == NodeProven {
-				usual := dc.elected + timing.FormerDC + timing.GiveUp
+				usual := dc.electedAt + timing.FormerDC + timing.GiveUp
 				return right + timing.GiveUp*10/11 - now, usual - clocks["y"]()
 			}
 		}

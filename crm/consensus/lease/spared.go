@@ -1,13 +1,15 @@
 package lease
 
-// Spared lists what keeps running when a lease ends, because no other node may take it over. Only a machine of a two-node
-// cluster spares anything. The zero value spares nothing, and values can be compared.
+// Spared lists the resources that keep running when a lease ends, because no other node may take them over. Only a
+// machine of a two-node cluster spares anything. The zero value spares nothing, and values can be compared with ==.
 type Spared struct {
-	// Resources are ids of primitives, separated by spaces.
+	// Resources are the ids of primitives (single resources), separated by spaces: "fs db".
 	Resources string
-	// Addresses says that all virtual IPs are among them, so the kernel guard must not silence any.
+	// Addresses is true if all virtual IPs are among them. The kernel guard, a firewall rule that blocks the virtual
+	// IPs at the end of the lease, must then block none.
 	Addresses bool
-	// Data says that all resources that may share data are among them, so a late stop is no reason to reset the machine.
+	// Data is true if all resources that may share data are among them, so a late stop is no reason to reset the
+	// machine.
 	Data bool
 }
 
