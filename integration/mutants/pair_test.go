@@ -46,11 +46,10 @@ var pairMutants = []mutant{
 		{"crm/control/pair/facts.go", "f.connected() && f.PeerAddresses == Unanswered", "f.connected()"},
 	}},
 	{name: "P8 the two meet with what runs twice", test: provocation + "two_claimants_meet", edits: []edit{
-		{"crm/node/pairloop/meeting.go", "own, peers, len(duplicates) > 0", "own, peers, false && len(duplicates) > 0"},
+		{"crm/node/pairloop/meeting.go", "len(duplicates) > 0", "false && len(duplicates) > 0"},
 	}},
 	{name: "P9 a branch leaves no trace", test: provocation + "the_active_machine_returns", edits: []edit{
-		{"crm/node/pairloop/branch.go", "if p.dirty() {\n\t\treturn nil\n\t}\n\tif err := p.saveOwned()",
-			"if true {\n\t\treturn nil\n\t}\n\tif err := p.saveOwned()"},
+		{"crm/node/pairloop/dirty.go", "if p.isDirty() {", "if true {"},
 	}},
 	{name: "P10 both stay alone", test: provocation + "false_confirmations",
 		edits: []edit{{"crm/control/pair/state.go", "case f.LogSuperseded:", "case false:"}}},
@@ -215,7 +214,7 @@ var pairMutants = []mutant{
 	{name: "a guest that is leaving is its own", test: "crm/node.TestSourceRestartsAfterThePairHasParted",
 		edits: []edit{{"crm/node/pairloop/own.go", "!mayHaveLeft", "(true || mayHaveLeft)"}}},
 	{name: "a migration's target is not probed", test: migrates,
-		edits: []edit{{"crm/node/pairloop/branch.go", "target.Online", "false"}}},
+		edits: []edit{{"crm/node/pairloop/dirty.go", "target.Online", "false"}}},
 	{name: "it resumes beside its successor", test: "crm/node.TestWaitingMachineResumesAfterARestart", edits: []edit{
 		{"crm/control/pair/facts.go", "Silent {\n\t\treturn f.nobodyServes()", "Silent {\n\t\treturn true"},
 	}},

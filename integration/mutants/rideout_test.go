@@ -76,7 +76,7 @@ var rideOutMutants = []mutant{
 		{"crm/control/controller/failback.go", "command.WithPreferences(input, preferredNodes)", "input"},
 	}},
 	{name: "a guest that migrates runs twice", test: hiccupStory + "pair_migrates",
-		edits: []edit{{"crm/node/pairloop/meeting.go", "case a.Leaving:", "case false:"}}},
+		edits: []edit{{"crm/node/pairloop/meeting.go", "case active.Leaving:", "case false:"}}},
 	{name: "an overtaken order counts", test: "crm/consensus/lease.TestOvertakenOrderIsStale",
 		edits: []edit{{"crm/consensus/lease/nodelease.go", "n.newestOrderSeq = seq", ""}}},
 }

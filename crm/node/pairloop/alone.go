@@ -9,29 +9,39 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file has the jobs that end the shared log of a two-node cluster. Either this machine "goes alone", which means that it
-// becomes the only raft voter, or it stops its resources and discards its log, because the peer has done so first.
+// This file has the jobs that end the shared raft log of a two-node cluster. There are two sides to that:
+//
+//   - This machine has proof that its peer is off or has resigned. It "goes alone": it becomes the only raft voter.
+//   - The peer has gone alone, and its log wins. This machine stops its resources and discards its own log.
 
-// goAlone makes this machine the only voter. If the peer was fenced or has stopped everything, it also clears the peer's resource
-// history. If the peer has only given up its vote, its resources may still run, so the history stays.
-func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced command.Fencing) {
+// goAlone makes this machine the only voter, and writes what is known of the peer in the same step.
+//
+// If the peer was fenced or has stopped everything, the record of its resources is cleared, so that they may start
+// here. If the peer has only given up its vote, its resources may still run, so the record stays.
+func (p *Loop) goAlone(ctx context.Context, peer string, decision pair.Decision, fencing command.Fencing) {
+	template := p.entryTemplate()
 	var entries []command.Entry
-	switch template := p.entry(""); {
-	case d.Facts.PeerFenced || d.Facts.PeerConfirmedOff:
-		lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // first as lost; otherwise the events would say that it has left
-		entries = append(lost.Entries(template), command.NodeUpdate{Node: peer, Clear: true, Fenced: fenced}.Entries(template)...)
-	case !p.cfg.Store.AwaitPromiseExpiry(ctx): // the peer may have been elected since: wait until this voter's promise has run out
-		return
-	case d.Facts.PeerGivesUpItsLog():
-		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(template)
+	if peerIsOff := decision.Facts.PeerFenced || decision.Facts.PeerConfirmedOff; peerIsOff {
+		// Mark it as lost first; otherwise the event log would say that it has left in good order.
+		markLost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}}
+		markFenced := command.NodeUpdate{Node: peer, Clear: true, Fenced: fencing}
+		entries = append(markLost.Entries(template), markFenced.Entries(template)...)
+	} else {
+		// The peer is alive, and may have been elected leader. Wait until this voter's promise to it has run out.
+		if !p.cfg.Store.AwaitPromiseExpiry(ctx) {
+			return
+		}
+		if decision.Facts.PeerGivesUpItsLog() { // it runs nothing
+			entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(template)
+		}
 	}
 	p.retry(ctx, "continuing without "+peer, func() error {
-		if err := p.markProof(d.ProofDelay); err != nil {
+		if err := p.markProof(decision.ProofDelay); err != nil {
 			return err
 		}
 		defer wake.Nudge(p.wakeup)
-		_, acknowledged := p.cfg.Permit.DC()
-		return p.cfg.Store.GoAlone(ctx, acknowledged, entries...)
+		_, acknowledgedTerm := p.cfg.Permit.DC()
+		return p.cfg.Store.GoAlone(ctx, acknowledgedTerm, entries...)
 	})
 }
 
@@ -50,10 +60,19 @@ func (p *Loop) stopAll(ctx context.Context) {
 	})
 }
 
-// discard deletes the log (rules P10 and P12). It saves outlived, a run number that the daemon's next run must exceed.
-func (p *Loop) discard(ctx context.Context, outlived uint64) {
+// discardLog deletes this machine's log, because the peer's has won (rule P10) or this machine was restored from a
+// snapshot (rule P12).
+//
+// In the latter case the peer remembers a later run of this daemon. lostIncarnation is the number of that run, or 0. It
+// is saved, so that the next run gets a higher one.
+func (p *Loop) discardLog(ctx context.Context, lostIncarnation uint64) {
 	p.retry(ctx, "discarding this machine's log", func() error {
-		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived), p.saveRollback()); err != nil {
+		err := errors.Join(
+			p.cfg.Store.SetNote(noteShared, 0), // no entry is on both disks any more
+			p.cfg.Store.SetNote(noteOutlived, lostIncarnation),
+			p.saveRollback(),
+		)
+		if err != nil {
 			return err
 		}
 		return p.cfg.Store.Discard()

@@ -18,29 +18,207 @@ import (
 	"systole/resources/executor"
 )
 
-// This file applies the few configuration changes that a machine accepts without its peer, such as "crm resource stop", and
-// keeps them on disk until the shared log has them. After a reboot they are "carried": they no longer shape a branch, and
-// are committed before a DC plans again, unless the peer has taken the resource over.
+// This file lets a machine of a two-node cluster accept a few configuration changes without its peer, such as "crm
+// resource stop". Those are called amendments. The shared raft log cannot commit them, so each goes through three
+// steps:
+//
+//  1. It is saved on disk, in a note (a named value in the store).
+//  2. It is applied to the branch, the machine's private copy of the CIB (the cluster's configuration and status).
+//  3. When the log works again, it is replayed into the log and deleted from the disk.
+//
+// A reboot may come before step 3. The amendments of earlier boots no longer apply to a branch. They are still
+// committed before any resource is planned again, unless the peer has taken the resource over.
 
-const noteAmended = "amended"
+// These are the names of the notes. Other releases read them too.
+const (
+	noteAmended      = "amended" // savedAmendments
+	noteEarlierBoots = "carried" // the pair.Amendments of earlier boots
+)
 
-// noteCarried has the amendments of earlier boots.
-const noteCarried = "carried"
-
-// amended is the form of those changes on disk. The zero value means that there are none.
-type amended struct {
+// savedAmendments is the form of one boot's amendments on disk. The zero value means that there are none.
+type savedAmendments struct {
 	Boot       uint64          `json:"boot"`
 	Amendments pair.Amendments `json:"amendments"`
-	Holds      pair.Holds      `json:"holds,omitempty"`
-	Own        map[string]bool `json:"own"` // the instances that this machine ran when it lost its peer
+	// Holds are the constraints by which DRBD's handler has banned the peer from promoting a mirror.
+	Holds pair.Holds `json:"holds,omitempty"`
+	// Own has the instances that this machine ran when it lost its peer.
+	Own map[string]bool `json:"own"`
 }
 
-func readAmended(s *store.Store, boot uint64) (amended, error) {
-	var a amended
-	if err := readJSONNote(s, noteAmended, &a); err != nil || a.Boot != boot {
-		return amended{}, err
+func (a savedAmendments) exist() bool { return a.Boot != 0 }
+
+// Amend saves a user's change and applies it to the branch, if the branch's [pair.Scope] allows it.
+func (p *Loop) Amend(ctx context.Context, change command.Entry) (command.Reply, error) {
+	select {
+	case p.amendLock <- struct{}{}:
+		defer func() { <-p.amendLock }()
+	case <-ctx.Done():
+		return command.Reply{}, context.Cause(ctx)
 	}
-	return a, nil
+	mode, snap := p.Mode(), p.cfg.Store.Snapshot()
+	if onBranch := mode.Scope != nil && snap.Apart; !onBranch {
+		return command.Reply{}, pair.ErrNeedsPeer
+	}
+
+	// Try the change on a copy, to see whether it is valid and allowed.
+	changed, reply := command.Apply(snap.CIB, change)
+	if reply.Code != exit.OK {
+		return reply, nil
+	}
+	earlier := p.amendments()
+	next, err := earlier.with(snap.CIB, changed, mode)
+	if err != nil {
+		return command.Reply{}, err
+	}
+
+	if err := p.markDirty(); err != nil {
+		return command.Reply{}, err
+	}
+	next.Boot = controller.Boot(p.cfg.Incarnation)
+	if err := p.saveAmendments(next); err != nil {
+		return command.Reply{}, err
+	}
+	reply, err = p.cfg.Store.Amend(change)
+	if err != nil || reply.Code != exit.OK { // undo the change on disk
+		if err := p.saveAmendments(earlier); err != nil {
+			return command.Reply{}, err
+		}
+	}
+	return reply, err
+}
+
+// with returns a copy that includes the change from before to after, or why the change is refused.
+func (a savedAmendments) with(before, after *cib.CIB, mode pair.Mode) (_ savedAmendments, err error) {
+	scope, takeover := mode.Scope, mode.Report.Facts.Takeover
+	a.Own = scope.Own
+	if requested := scope.RequestedHolds(before, after); len(requested) > 0 {
+		a.Holds, err = scope.Grant(a.Holds, requested, effective.Read(before.Root(), time.Now()), takeover)
+		return a, err
+	}
+	a.Amendments, err = scope.Amend(a.Amendments, before, after, takeover, time.Now())
+	return a, err
+}
+
+func (p *Loop) saveAmendments(a savedAmendments) error {
+	text, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	if err := p.cfg.Store.SetTextNote(noteAmended, text); err != nil {
+		return err
+	}
+	p.change(func() { p.marks.amendments = a })
+	return nil
+}
+
+func (p *Loop) amendments() savedAmendments {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.marks.amendments
+}
+
+// commitAmendments writes this boot's amendments into the shared log, and then deletes them.
+func (p *Loop) commitAmendments(ctx context.Context) error {
+	p.amendLock <- struct{}{}
+	defer func() { <-p.amendLock }()
+	saved := p.amendments()
+	if !saved.exist() || ctx.Err() != nil { // ctx ends if the peer is lost again
+		return context.Cause(ctx)
+	}
+	newest, _, err := p.cfg.Store.Tail()
+	if err != nil {
+		return err
+	}
+	if err := p.commitReplay(ctx, newest, saved); err != nil {
+		return err
+	}
+	return p.saveAmendments(savedAmendments{})
+}
+
+// commitEarlierBootAmendments writes the amendments of earlier boots into the shared log, and then deletes them.
+func (p *Loop) commitEarlierBootAmendments(ctx context.Context, amendments pair.Amendments, peer string) {
+	p.retry(ctx, "recording the changes that were made before the reboot", func() error {
+		// Commit an entry that changes nothing. After it, this machine's log shows what the peer has taken over.
+		barrier := p.entry(command.KindAttrs)
+		barrier.Attrs = &command.Attrs{Node: p.cfg.Name}
+		if err := p.cfg.Commit(ctx, barrier); err != nil {
+			return err
+		}
+		newest, _, err := p.cfg.Store.Tail()
+		if err != nil {
+			return err
+		}
+		onPeer := command.RecordOf(newest, peer).MayRun()
+		stillValid := amendments.AfterReboot(effective.Read(newest.Root(), time.Now()), onPeer)
+		if len(stillValid) > 0 {
+			if err := p.commitReplay(ctx, newest, savedAmendments{Amendments: stillValid}); err != nil {
+				return err
+			}
+		}
+		p.change(func() { p.earlierBootAmendments = nil })
+		return p.cfg.Store.SetTextNote(noteEarlierBoots, []byte("[]"))
+	})
+}
+
+// commitReplay commits the entry that applies the amendments to c. If they no longer fit, it drops them: trying again
+// would keep the cluster from planning for ever.
+func (p *Loop) commitReplay(ctx context.Context, c *cib.CIB, saved savedAmendments) error {
+	replay := p.replayEntry(c, saved)
+	if _, reply := command.Apply(c, replay); reply.Code != exit.OK {
+		p.cfg.Log.Error("the changes that were made without the peer no longer fit the configuration; make them again",
+			"err", reply.Err())
+		return nil
+	}
+	return p.cfg.Commit(ctx, replay)
+}
+
+// replayEntry returns the log entry that applies the amendments to c. It also ends the resource restarts that the loss
+// of the peer has interrupted.
+func (p *Loop) replayEntry(c *cib.CIB, saved savedAmendments) command.Entry {
+	entry := p.entry(command.KindCIB)
+	isPromoted := map[string]bool{} // has a key for each active instance
+	for _, active := range p.cfg.Executor.Active() {
+		isPromoted[active.ID] = active.Role == executor.RolePromoted
+	}
+	target := saved.Holds.Replay(effective.Read(c.Root(), entry.Time), isPromoted)
+	target = restart.Finished(target)
+	target = saved.Amendments.Replay(target, p.cfg.Name, entry.Time)
+
+	patch := cib.Diff(c.Root(), target)
+	patch.Source, patch.Target = nil, nil // the patch needs no versions, because Expected has the one to check
+	entry.Change = &command.Change{
+		Expected: new(c.Version()),
+		Ops:      []command.Op{{Kind: cib.OpPatch, Data: patch.XML().String()}},
+	}
+	return entry
+}
+
+// readAmendments returns what an earlier run of the daemon has saved in this boot.
+func readAmendments(s *store.Store, boot uint64) (savedAmendments, error) {
+	var saved savedAmendments
+	if err := readJSONNote(s, noteAmended, &saved); err != nil || saved.Boot != boot {
+		return savedAmendments{}, err
+	}
+	return saved, nil
+}
+
+// readEarlierBootAmendments returns the amendments of earlier boots that the log still lacks. It moves those of the
+// last boot to noteEarlierBoots, where this boot's do not overwrite them.
+func readEarlierBootAmendments(s *store.Store, boot uint64) (all pair.Amendments, _ error) {
+	var last savedAmendments
+	if err := errors.Join(readJSONNote(s, noteEarlierBoots, &all), readJSONNote(s, noteAmended, &last)); err != nil {
+		return nil, err
+	}
+	if last.Boot == boot || len(last.Amendments) == 0 {
+		return all, nil
+	}
+	all = append(all, last.Amendments...)
+	text, _ := json.Marshal(all) // cannot fail: it has only strings
+	if err := s.SetTextNote(noteEarlierBoots, text); err != nil {
+		return all, nil // a full disk must not keep the daemon from starting; noteAmended still has them
+	}
+	_ = s.SetTextNote(noteAmended, []byte("{}")) // if they stay, they are merely replayed twice
+	return all, nil
 }
 
 func readJSONNote(s *store.Store, name string, into any) error {
@@ -52,154 +230,4 @@ func readJSONNote(s *store.Store, name string, into any) error {
 		return fmt.Errorf("cannot read the changes that were made without the peer: %w", err)
 	}
 	return nil
-}
-
-// readCarried returns the amendments of earlier boots that the log still lacks. It moves the last boot's to their own note, which
-// this boot's do not overwrite.
-func readCarried(s *store.Store, boot uint64) (carried pair.Amendments, _ error) {
-	var last amended
-	if err := errors.Join(readJSONNote(s, noteCarried, &carried), readJSONNote(s, noteAmended, &last)); err != nil {
-		return nil, err
-	}
-	if last.Boot == boot || len(last.Amendments) == 0 {
-		return carried, nil
-	}
-	carried = append(carried, last.Amendments...)
-	text, _ := json.Marshal(carried) // cannot fail: it has only strings
-	if err := s.SetTextNote(noteCarried, text); err != nil {
-		return carried, nil // a full disk must not keep the daemon from starting; they are read from the other note again
-	}
-	_ = s.SetTextNote(noteAmended, []byte("{}")) // if they stay, they are merely replayed twice
-	return carried, nil
-}
-
-// commitCarried writes the amendments of earlier boots into the shared log, and then deletes them.
-func (p *Loop) commitCarried(ctx context.Context, carried pair.Amendments, peer string) {
-	p.retry(ctx, "recording the changes that were made before the reboot", func() error {
-		catchUp := p.entry(command.KindAttrs) // it changes nothing, but the log then shows what the peer has taken over
-		catchUp.Attrs = &command.Attrs{Node: p.cfg.Name}
-		if err := p.cfg.Commit(ctx, catchUp); err != nil {
-			return err
-		}
-		c, _, err := p.cfg.Store.Tail()
-		if err != nil {
-			return err
-		}
-		valid := carried.AfterReboot(effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun())
-		if len(valid) > 0 {
-			if err := p.commitReplay(ctx, c, amended{Amendments: valid}); err != nil {
-				return err
-			}
-		}
-		p.change(func() { p.carried = nil })
-		return p.cfg.Store.SetTextNote(noteCarried, []byte("[]"))
-	})
-}
-
-func (p *Loop) saveAmended(a amended) error {
-	text, err := json.Marshal(a)
-	if err != nil {
-		return err
-	}
-	if err := p.cfg.Store.SetTextNote(noteAmended, text); err != nil {
-		return err
-	}
-	p.change(func() { p.marks.amended = a })
-	return nil
-}
-
-func (p *Loop) amended() amended {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.marks.amended
-}
-
-// Amend applies a user's change to the branch (this machine's private copy of the CIB), if the [pair.Scope] allows it.
-func (p *Loop) Amend(ctx context.Context, e command.Entry) (command.Reply, error) {
-	select {
-	case p.amending <- struct{}{}:
-		defer func() { <-p.amending }()
-	case <-ctx.Done():
-		return command.Reply{}, context.Cause(ctx)
-	}
-	mode, snap := p.Mode(), p.cfg.Store.Snapshot()
-	if mode.Scope == nil || !snap.Apart {
-		return command.Reply{}, pair.ErrNeedsPeer
-	}
-	after, reply := command.Apply(snap.CIB, e)
-	if reply.Code != exit.OK {
-		return reply, nil
-	}
-	earlier := p.amended()
-	next, err := earlier.with(snap.CIB, after, mode)
-	if err != nil {
-		return command.Reply{}, err
-	}
-	if err := p.markDirty(); err != nil {
-		return command.Reply{}, err
-	}
-	next.Boot = controller.Boot(p.cfg.Incarnation)
-	if err := p.saveAmended(next); err != nil {
-		return command.Reply{}, err
-	}
-	reply, err = p.cfg.Store.Amend(e)
-	if err != nil || reply.Code != exit.OK { // undo the change on disk
-		if err := p.saveAmended(earlier); err != nil {
-			return command.Reply{}, err
-		}
-	}
-	return reply, err
-}
-
-// with returns a copy that includes the change from before to after, or why the change is refused.
-func (a amended) with(before, after *cib.CIB, mode pair.Mode) (_ amended, err error) {
-	scope, takeover := mode.Scope, mode.Report.Facts.Takeover
-	a.Own = scope.Own
-	if asked := scope.RequestedHolds(before, after); len(asked) > 0 {
-		a.Holds, err = scope.Grant(a.Holds, asked, effective.Read(before.Root(), time.Now()), takeover)
-		return a, err
-	}
-	a.Amendments, err = scope.Amend(a.Amendments, before, after, takeover, time.Now())
-	return a, err
-}
-
-// commitAmendments writes the saved changes into the shared log, and then deletes them.
-func (p *Loop) commitAmendments(ctx context.Context) error {
-	p.amending <- struct{}{}
-	defer func() { <-p.amending }()
-	a := p.amended()
-	if a.Boot == 0 || ctx.Err() != nil { // there are no changes, or the peer was lost again
-		return context.Cause(ctx)
-	}
-	c, _, err := p.cfg.Store.Tail()
-	if err != nil {
-		return err
-	}
-	if err := p.commitReplay(ctx, c, a); err != nil {
-		return err
-	}
-	return p.saveAmended(amended{})
-}
-
-func (p *Loop) commitReplay(ctx context.Context, c *cib.CIB, a amended) error {
-	e := p.replayEntry(c, a)
-	if _, reply := command.Apply(c, e); reply.Code != exit.OK { // trying again would keep the pair without a DC for ever
-		p.cfg.Log.Error("the changes that were made without the peer no longer fit the configuration; make them again", "err", reply.Err())
-		return nil
-	}
-	return p.cfg.Commit(ctx, e)
-}
-
-// replayEntry returns the log entry that applies the saved changes to c. It also ends the restarts that the split has interrupted.
-func (p *Loop) replayEntry(c *cib.CIB, a amended) command.Entry {
-	e := p.entry(command.KindCIB)
-	runs := map[string]bool{}
-	for _, active := range p.cfg.Executor.Active() {
-		runs[active.ID] = active.Role == executor.RolePromoted
-	}
-	held := a.Holds.Replay(effective.Read(c.Root(), e.Time), runs)
-	patch := cib.Diff(c.Root(), a.Amendments.Replay(restart.Finished(held), p.cfg.Name, e.Time))
-	patch.Source, patch.Target = nil, nil
-	e.Change = &command.Change{Expected: new(c.Version()), Ops: []command.Op{{Kind: cib.OpPatch, Data: patch.XML().String()}}}
-	return e
 }

@@ -11,118 +11,111 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file sends and receives beacons: Ethernet broadcasts by which two machines without a cluster link compare their
-// networks, so that the better connected one gets the virtual IPs (rule P24).
+// This file sends and receives beacons. A beacon is an Ethernet broadcast, so it can reach the peer over any network,
+// even when the cluster links of a two-node cluster are down. It says which virtual IPs its sender holds, and for which
+// it has lost the network. The machine that is worse connected then gives its virtual IPs up (rule P24);
+// crm/control/pair decides that.
+//
+// A [pair.AddressSet] names virtual IPs by their position in the configuration, which is the same on both machines.
 
-// beaconConfig is what sending and receiving beacons needs. Each probe of the network (wire.go) renews it.
+// beaconConfig is what sending and receiving beacons needs. Each probe of the network renews it.
 type beaconConfig struct {
-	own, peers pair.SenderID
-	devices    []string // those to send on
+	ownID, peerID pair.SenderID
+	devices       []string // those to send on
 }
 
-// receivedBeacon is the peer's newest beacon.
-type receivedBeacon struct {
-	beacon pair.Beacon
-	at     time.Duration // on the clock; 0 for never
-}
-
-func (s receivedBeacon) asOf(now time.Duration) pair.PeerBeacon {
-	if s.at == 0 {
-		return pair.PeerBeacon{}
-	}
-	return pair.PeerBeacon{Seen: true, Age: max(0, now-s.at), Beacon: s.beacon}
-}
-
-func (p *Loop) peerBeacon() pair.PeerBeacon {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.lastBeacon.asOf(p.cfg.Clock())
-}
-
-// beaconConfig returns the config for these addresses. If all are on one device, no beacons are sent.
+// beaconConfig returns the config for these virtual IPs. If all are on one device, there is no second network to
+// compare over, and no beacons are sent.
 func (at attachments) beaconConfig(self, peer string) beaconConfig {
-	s := beaconConfig{own: pair.SenderIDOf(self, at.virtual()), peers: pair.SenderIDOf(peer, at.virtual())}
-	all := map[string]bool{}
-	for _, a := range at.each {
-		if a.Loopback || all[a.Device] {
+	config := beaconConfig{
+		ownID:  pair.SenderIDOf(self, at.virtualIPs()),
+		peerID: pair.SenderIDOf(peer, at.virtualIPs()),
+	}
+	seen := map[string]bool{}
+	for _, nic := range at.nics {
+		if nic.Loopback || seen[nic.Device] {
 			continue
 		}
-		all[a.Device] = true
-		if a.Works() {
-			s.devices = append(s.devices, a.Device)
+		seen[nic.Device] = true
+		if nic.Works() {
+			config.devices = append(config.devices, nic.Device)
 		}
 	}
-	if len(all) < 2 {
-		s.devices = nil
+	if len(seen) < 2 {
+		config.devices = nil
 	}
-	return s
+	return config
 }
 
-// lacksAndHolds returns the addresses whose network is down, and those that run here.
+// lacksAndHolds returns the virtual IPs whose network is down, and those that run here.
 func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
-	for i, a := range at.addresses {
-		if !at.each[i].Works() {
+	for i, address := range at.addresses {
+		if !at.nics[i].Works() {
 			lacks = lacks.With(i)
 		}
-		if a.here {
+		if address.activeHere {
 			holds = holds.With(i)
 		}
 	}
 	return lacks, holds
 }
 
-// movable returns the addresses that the peer could take over. It reads the shared log, which has the peer's attributes.
-func (p *Loop) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
-	c, _, err := p.cfg.Store.Tail()
+// movableAddresses returns the virtual IPs that the peer could take over. It reads the shared log, which has the peer's
+// attributes.
+func (p *Loop) movableAddresses(addresses []address, peer pair.Taker) (set pair.AddressSet) {
+	shared, _, err := p.cfg.Store.Tail()
 	if err != nil {
 		p.cfg.Log.Debug("cannot find out what the peer could take over", "err", err)
 		return 0
 	}
-	v := effective.Read(c.Root(), time.Now())
+	view := effective.Read(shared.Root(), time.Now())
 	running := division.IDs{}
-	for _, a := range p.cfg.Executor.Active() {
-		if r, configured := v.Resource(a.ID); configured {
-			running[r.ID] = true
+	for _, active := range p.cfg.Executor.Active() {
+		if resource, configured := view.Resource(active.ID); configured {
+			running[resource.ID] = true
 		}
 	}
-	movable := taker.Movable(v, running)
-	for i, a := range addresses {
-		if movable[a.id] {
+	movable := peer.Movable(view, running)
+	for i, address := range addresses {
+		if movable[address.id] {
 			set = set.With(i)
 		}
 	}
 	return set
 }
 
-func (p *Loop) keepBeaconing(ctx context.Context) {
+// keepSendingBeacons broadcasts the beacon of the newest decision until ctx ends.
+func (p *Loop) keepSendingBeacons(ctx context.Context) {
 	for {
 		p.mu.Lock()
-		s, beacon := p.beacons, p.decision.Beacon
+		config, beacon := p.beacons, p.decision.Beacon
 		p.mu.Unlock()
-		p.broadcast(s, beacon)
+		p.broadcast(config, beacon)
 		if !wake.Sleep(ctx, pair.BeaconEvery(p.cfg.Timing)) {
 			return
 		}
 	}
 }
 
-func (p *Loop) broadcast(s beaconConfig, beacon pair.Beacon) {
-	for _, device := range s.devices {
-		if err := p.cfg.Wire.Broadcast(device, beacon.Encode(s.own)); err != nil {
+func (p *Loop) broadcast(config beaconConfig, beacon pair.Beacon) {
+	for _, device := range config.devices {
+		if err := p.cfg.Wire.Broadcast(device, beacon.Encode(config.ownID)); err != nil {
 			p.cfg.Log.Debug("cannot send a beacon", "dev", device, "err", err)
 		}
 	}
 }
 
-// sendTestBeacon sends an empty beacon on the devices that do not share a cable with a cluster link.
-func (p *Loop) sendTestBeacon(s beaconConfig, links []string) {
-	s.devices = slices.DeleteFunc(slices.Clone(s.devices), func(device string) bool {
+// sendTestBeacon lets the peer test whether beacons would arrive if the cluster links failed. It sends an empty beacon
+// on the devices that do not share a cable with a link.
+func (p *Loop) sendTestBeacon(config beaconConfig, linkCables []string) {
+	config.devices = slices.DeleteFunc(slices.Clone(config.devices), func(device string) bool {
 		cable := p.cfg.Wire.Cabling(device).Cable
-		return cable != "" && slices.Contains(links, cable)
+		return cable != "" && slices.Contains(linkCables, cable)
 	})
-	p.broadcast(s, pair.Beacon{})
+	p.broadcast(config, pair.Beacon{})
 }
 
+// listenForBeacons receives beacons until ctx ends. After an error it tries again.
 func (p *Loop) listenForBeacons(ctx context.Context) {
 	for {
 		if err := p.cfg.Wire.Listen(ctx, p.receiveBeacon); err != nil {
@@ -134,14 +127,35 @@ func (p *Loop) listenForBeacons(ctx context.Context) {
 	}
 }
 
-func (p *Loop) receiveBeacon(mac string, payload []byte) {
+// receiveBeacon records a beacon if it is the peer's.
+func (p *Loop) receiveBeacon(senderMAC string, payload []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	beacon, ok := pair.DecodeBeacon(payload, p.beacons.peers)
-	if !ok || p.beacons.peers == (pair.SenderID{}) {
+	peerID := p.beacons.peerID // zero until the network has been probed
+	beacon, isFromPeer := pair.DecodeBeacon(payload, peerID)
+	if !isFromPeer || peerID == (pair.SenderID{}) {
 		return
 	}
 	p.lastBeacon = receivedBeacon{beacon, p.cfg.Clock()}
-	p.learned.segment = p.learned.segment.WithBeaconSender(mac)
-	p.cables.heard, p.cables.unheard = p.beacons.peers, 0
+	p.learned.segment = p.learned.segment.WithBeaconSender(senderMAC)
+	p.cables.lastBeaconSender, p.cables.checksWithoutBeacon = peerID, 0
+}
+
+// receivedBeacon is the peer's newest beacon.
+type receivedBeacon struct {
+	beacon pair.Beacon
+	at     time.Duration // on Config.Clock; 0 for never
+}
+
+func (r receivedBeacon) asOf(now time.Duration) pair.PeerBeacon {
+	if r.at == 0 {
+		return pair.PeerBeacon{}
+	}
+	return pair.PeerBeacon{Seen: true, Age: max(0, now-r.at), Beacon: r.beacon}
+}
+
+func (p *Loop) peerBeacon() pair.PeerBeacon {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastBeacon.asOf(p.cfg.Clock())
 }

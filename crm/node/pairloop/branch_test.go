@@ -34,7 +34,7 @@ func TestWhatABranchOwns(t *testing.T) {
 	} {
 		withFixture(t, name, func(t *testing.T, f *fixture) {
 			f.execute(c.id, c.actions...)
-			if got := f.owns(command.RecordOf(f.cfg.Store.Snapshot().CIB, "a")); !maps.Equal(got, c.want) {
+			if got := f.ownInstances(command.RecordOf(f.cfg.Store.Snapshot().CIB, "a")); !maps.Equal(got, c.want) {
 				t.Errorf("it owns %v, want %v", got, c.want)
 			}
 		})
@@ -61,10 +61,10 @@ func TestDirtyUntilTheLogHasForgotten(t *testing.T) {
 				}
 				return c.commit(endJob)
 			}
-			f.forget(job, nil)
+			f.clearDirty(job, nil)
 			synctest.Wait()
-			if onDisk := f.marksAt(incarnation(5, 1)).Dirty; onDisk != c.dirty || f.dirty() != c.dirty {
-				t.Errorf("dirty is %t, and %t on the disk; want %t", f.dirty(), onDisk, c.dirty)
+			if onDisk := f.marksAt(incarnation(5, 1)).Dirty; onDisk != c.dirty || f.isDirty() != c.dirty {
+				t.Errorf("dirty is %t, and %t on the disk; want %t", f.isDirty(), onDisk, c.dirty)
 			}
 		})
 	}

@@ -4,73 +4,86 @@ import (
 	"cmp"
 	"context"
 
-	"systole/crm/config/effective"
 	"systole/crm/control/pair"
 )
 
-// This file checks, while both machines are in contact, whether one cable carries both the cluster link and a virtual IP. If so,
-// it tests whether the peer's beacons (Ethernet broadcasts) arrive over another network. The result is only used for warnings.
+// This file looks for a weak spot in the cabling of a two-node cluster, while both machines are in contact. The result
+// is only used for warnings.
+//
+// The weak spot (a [pair.Exposure]) is one cable that carries both the cluster links and a virtual IP, while another
+// virtual IP has a different cable. If that one cable fails, the machines can agree on a failover only through beacons,
+// Ethernet broadcasts on the other network. So a machine with such a spot asks its peer for a test beacon.
 
-// cables is what checkCables has found.
-type cables struct {
+// cableCheck is what checkCables has found.
+type cableCheck struct {
 	exposure pair.Exposure
-	spares   map[string]string // see pair.NetInfo.Spares
-	heard    pair.SenderID     // the sender of the last beacon; a change of the addresses needs another test
-	unheard  int               // how many checks in a row have waited for a test beacon in vain
+	// ownAddresses maps a virtual IP to this machine's own address on the same device, which a second link could use.
+	ownAddresses map[string]string
+	// lastBeaconSender is the id in the last beacon. It changes with the virtual IPs, and another test is needed then.
+	lastBeaconSender    pair.SenderID
+	checksWithoutBeacon int // how many checks in a row have waited for a test beacon in vain
 }
 
-// maxMissedBeacons is how many checks may pass without the test beacon, because the peer answers at its own pace.
-const maxMissedBeacons = 4
+// maxChecksWithoutBeacon is how many checks may pass before the warning, because the peer answers at its own pace.
+const maxChecksWithoutBeacon = 4
 
 // checkCables updates p.cables, and sends a test beacon if the peer has asked for one. It runs every few seconds.
-func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
-	s := at.beaconConfig(p.cfg.Name, peer)
-	var links []string
+func (p *Loop) checkCables(ctx context.Context, peer string, attached attachments) {
+	beacons := attached.beaconConfig(p.cfg.Name, peer)
+	var linkCables []string
 	var placements []pair.Placement
-	if s.devices != nil {
-		links, placements = p.linkCables(peer, at.defaultRoute), p.placements(at)
+	if usesSeveralDevices := beacons.devices != nil; usesSeveralDevices {
+		linkCables = p.linkCables(peer, attached.defaultRoute)
+		placements = p.placements(attached)
 	}
-	exposure, spares := pair.Expose(links, placements), pair.Spares(placements, at.virtual())
-	var wanted bool
+	exposure := pair.Expose(linkCables, placements)
+	ownAddresses := pair.Spares(placements, attached.virtualIPs())
+
+	var peerWantsBeacon bool
 	p.changeIfActive(ctx, func() {
-		p.beacons = s
-		p.cables.exposure, p.cables.spares = exposure, spares
-		p.cables.unheard++
-		if exposure.Cable == "" || p.cables.heard == s.peers {
-			p.cables.unheard = 0
+		p.beacons = beacons
+		p.cables.exposure, p.cables.ownAddresses = exposure, ownAddresses
+		if needsTest := exposure.Cable != "" && p.cables.lastBeaconSender != beacons.peerID; needsTest {
+			p.cables.checksWithoutBeacon++
+		} else {
+			p.cables.checksWithoutBeacon = 0
 		}
-		wanted = p.learned.peerInfo.WantsBeacon
+		peerWantsBeacon = p.learned.peerInfo.WantsBeacon
 	})
-	if wanted {
-		p.sendTestBeacon(s, links)
+	if peerWantsBeacon {
+		p.sendTestBeacon(beacons, linkCables)
 	}
 }
 
 // linkCables returns the cable of each cluster link. A link to a remote network is assumed to follow the default route.
-func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
+func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (cables []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
-		all = append(all, p.cfg.Wire.Cabling(cmp.Or(p.deviceOf(link), defaultRoute.Device)).Cable)
+		device := cmp.Or(p.deviceOf(link), defaultRoute.Device)
+		cables = append(cables, p.cfg.Wire.Cabling(device).Cable)
 	}
-	return all
+	return cables
 }
 
 // placements returns the first virtual IP of each working device, except for those with link_check=false.
-func (p *Loop) placements(at attachments) (all []pair.Placement) {
+func (p *Loop) placements(attached attachments) (all []pair.Placement) {
 	seen := map[string]bool{}
-	for i, a := range at.each {
-		params := at.addresses[i].params
-		if a.Works() && !a.Loopback && !seen[a.Device] && effective.TruthOr(params["link_check"], true) {
-			seen[a.Device] = true
-			all = append(all, pair.Placement{IP: params["ip"], Cabling: p.cfg.Wire.Cabling(a.Device)})
+	for i, nic := range attached.nics {
+		address := attached.addresses[i]
+		if nic.Works() && !nic.Loopback && !seen[nic.Device] && address.checksLink() {
+			seen[nic.Device] = true
+			all = append(all, pair.Placement{IP: address.ip(), Cabling: p.cfg.Wire.Cabling(nic.Device)})
 		}
 	}
 	return all
 }
 
-// exposure describes the shared cable for the status; see [pair.Report.Exposure]. The caller holds p.mu.
+// exposure describes the weak spot for the status. It adds both machines' addresses on the other network, so that the
+// warning can suggest a second link. The caller holds p.mu.
 func (p *Loop) exposure() pair.Exposure {
-	e := p.cables.exposure
-	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.peerInfo.Spares[e.Kept]
-	e.BeaconMissing = p.cables.unheard > maxMissedBeacons
-	return e
+	exposure := p.cables.exposure
+	ipOnOtherCable := exposure.Kept
+	exposure.Own = p.cables.ownAddresses[ipOnOtherCable]
+	exposure.Peers = p.learned.peerInfo.Spares[ipOnOtherCable]
+	exposure.BeaconMissing = p.cables.checksWithoutBeacon > maxChecksWithoutBeacon
+	return exposure
 }

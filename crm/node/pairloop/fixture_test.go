@@ -116,7 +116,7 @@ func newFixture(t *testing.T) *fixture {
 		Name: "a", Incarnation: own, Timing: timing, Clock: clock, Log: log, Store: s, Fabric: network, Executor: e,
 		Permit: leaseholder.New(holder, own, lease.PolicyIgnore, leaseholder.Saved{}), Wire: fakeWire{},
 	})
-	t.Cleanup(f.end)
+	t.Cleanup(f.cancelJobs)
 	f.peer, f.decision.State, f.decision.Facts.VoteRole = "b", pair.Together, pair.Voter
 	return f
 }

@@ -1,9 +1,20 @@
-// Package pairloop runs the two-node protocol on one machine. It observes for crm/control/pair, which makes every decision, and
-// carries out the actions: it sends heartbeats, fences the peer, continues as the only raft voter, and rejoins. Until the peer is
-// proven off, it works on a branch, a private copy of the CIB. It runs on every node, but sleeps outside a pair.
+// Package pairloop runs the protocol of a two-node cluster (a pair) on one of its machines. Raft needs both machines
+// for a majority, so the pair has rules of its own for the time when the other machine, the peer, is out of reach.
+//
+// crm/control/pair makes every decision; its DESIGN.md has the rules that comments cite. This package observes, and
+// carries out the actions: it sends heartbeats, probes the network, fences the peer, continues as the only raft voter,
+// and rejoins. It runs on every node, but sleeps outside a pair.
+//
+// Some terms:
+//
+//	CIB     the cluster's configuration and status, which raft's log replicates
+//	DC      the node that plans and gives orders
+//	branch  a private copy of the CIB, on which a machine works until the peer is back or proven off
+//	armed   the machine has every committed change, and so may fence its peer
+//	dirty   the machine has started or stopped resources on a branch, which the shared log does not know yet
 //
 // The loop must never wait for the disk or the network, because a late heartbeat may get this machine fenced. Whatever
-// takes time runs as a job (jobs.go).
+// takes time runs as a job (jobs.go). step.go has one round of the loop.
 package pairloop
 
 import (
@@ -30,124 +41,140 @@ import (
 // Config is what a Loop needs of its node. All fields are required.
 type Config struct {
 	Name        string
-	Incarnation uint64
+	Incarnation uint64 // the number of this run of the daemon; it includes the number of the boot
 	Timing      lease.Timing
 	Clock       lease.Clock
 	Log         *slog.Logger
 	Store       *store.Store
 	Fabric      transport.Fabric
-	Permit      *leaseholder.Permit
-	Enforcer    *leaseholder.Enforcer
+	Permit      *leaseholder.Permit   // this node's lease to run resources
+	Enforcer    *leaseholder.Enforcer // stops the resources when that lease ends
 	Executor    *executor.Executor
-	Wire        Wire
-	Marks       Marks
+	Wire        Wire  // probes the network
+	Marks       Marks // what earlier runs of the daemon have saved
 
-	// Call tests TCP in both directions, then sends a request to another node. Commit proposes an entry until the log has it.
-	Call   func(ctx context.Context, node, path string, in, out any) error
+	// Query sends a request to another node. Call does the same, but first tests TCP in both directions.
+	Query, Call func(ctx context.Context, node, path string, in, out any) error
+	// Commit proposes an entry until the log has it.
 	Commit func(context.Context, command.Entry) error
-	// Query is Call without the test of the connection.
-	Query func(ctx context.Context, node, path string, in, out any) error
 	// Fence runs the fence devices; it calls [Loop.BeginFencing] and [Loop.Turn].
 	Fence func(ctx context.Context, target, reason string) error
-	// AwaitOff returns true as soon as the devices report that a node is off. SeenOn asks once whether this one is on.
+	// AwaitOff returns true as soon as the fence devices report that a node is off.
 	AwaitOff func(ctx context.Context, node string) bool
-	SeenOn   func(context.Context) bool
-	// Post hands an event to the controller, BeatNow has a beat sent, and the Notify functions raise alerts. None may wait.
-	Post         func(controller.Event)
-	BeatNow      func()
-	Notify       func(pair.Report)
-	NotifyHiccup func(peer string, h pair.Hiccup)
+	// SeenOn asks the fence devices once whether this machine is on.
+	SeenOn func(context.Context) bool
+
+	// These must not wait.
+	Post         func(controller.Event)           // hands an event to the controller
+	BeatNow      func()                           // sends a lease request ahead of its time
+	Notify       func(pair.Report)                // raises an alert about the pair's state
+	NotifyHiccup func(peer string, h pair.Hiccup) // raises an alert about a short outage
 }
 
 // Loop runs this machine's half of a pair. Make it with [New] before the store runs, and call [Loop.Run] once.
 //
 // Pass it the datagrams of other nodes ([Loop.Receive], [Loop.NoteTraffic]) and the peer's requests ([Loop.Answer],
-// [Loop.NetInfo]). Ask [Loop.Mode] what the node may do now. Call [Loop.BeginFencing] before every fencing, or its success
-// is no proof, and [Loop.Resign] before a shutdown. It is safe for concurrent use.
+// [Loop.NetInfo]). Ask [Loop.Mode] what the node may do now. Call [Loop.BeginFencing] before every fencing, or its
+// success is no proof, and [Loop.Resign] before a shutdown. It is safe for concurrent use.
 type Loop struct {
-	cfg      Config
-	wakeup   chan struct{}      // wakes the loop
-	writing  chan struct{}      // a lock for changing Marks.Dirty; not a mutex, because the disk may hang
-	amending chan struct{}      // a lock for the configuration changes on a branch; taken before writing
-	stepDone wake.Bell          // rings after each step
-	arming   wake.Bell          // rings when Actions.Arm changes
-	end      context.CancelFunc // cancels all jobs
+	cfg        Config
+	wakeup     chan struct{} // wakes the loop
+	stepDone   wake.Bell     // rings after each step
+	armChanged wake.Bell     // rings when Actions.Arm changes
+	cancelJobs context.CancelFunc
 
-	mu          sync.Mutex // guards the rest, except for loopState
-	detector    pair.Detector
-	marks       Marks
+	// These locks are held during writes to the disk, which may hang. Hence they are channels, and not mutexes.
+	amendLock chan struct{} // for the configuration changes on a branch; taken before dirtyLock
+	dirtyLock chan struct{} // for changing Marks.Dirty
+
+	mu       sync.Mutex // guards the rest, except for loopState
+	peer     string
+	detector pair.Detector  // follows the peer's heartbeats
+	sent     pair.Heartbeat // this machine's last heartbeat
+	marks    Marks
+
+	// The loop sets these after each decision.
 	decision    pair.Decision
+	scope       *pair.Scope // what may run on the branch; nil without a branch
 	reunions    pair.Reunions
-	peer        string
-	sent        pair.Heartbeat // the last one
-	scope       *pair.Scope    // nil without a branch
-	pause       time.Duration  // how long a restart of the daemon on a branch may take; see Pause
-	rideOutCap  time.Duration  // on the clock; 0 for none
-	turnEnds    time.Duration  // on the clock
-	tieBreakers []string
-	prechecked  prechecked
-	learned     learned
-	beacons     beaconConfig
-	cables      cables
-	stale       pair.StaleWatch
-	// peerMayHaveServed is the time of the last survey for which [pair.Survey.PeerMayServe] held.
-	peerMayHaveServed time.Time
-	findings
+	tieBreakers []string      // the configured third hosts, whose answer shows that this machine's network works
+	rideOutCap  time.Duration // when the grace period after a self-granted lease ends at the latest; 0 for no limit
+	turnEnds    time.Duration // when this machine's turn to fence ends
 
+	restartTime time.Duration // how long a restart of the daemon on a branch may take; see Pause
+
+	// What is known about the network.
+	prechecked precheckResult
+	learned    learnedNetwork
+	beacons    beaconConfig
+	cables     cableCheck
+
+	// The evidence that this machine's data is stale; see stale.go.
+	stale             pair.StaleWatch
+	peerMayHaveServed time.Time // the time of the last survey for which [pair.Survey.PeerMayServe] held
+
+	findings
 	loopState
 }
 
 // findings is what jobs and callers have found out for the next step.
 type findings struct {
-	spared     lease.Spared
+	// Raft applies nothing without a leader, so a job reads the whole log once after the start.
+	wholeLogCIB   *cib.CIB // nil until then
+	wholeLogIndex uint64
+
+	earlierBootAmendments pair.Amendments // see Marks; emptied when the log has them
+	rollbackUnsaved       bool            // the disk lacks Marks.Rollback
+	spared                lease.Spared    // see spared.go
+
 	leaving    bool // between Resign and Stay
 	revoked    bool // the peer has refused this machine's certificate
 	meetResult pair.MeetResult
+
 	survey     pair.Survey
-	pinged     time.Duration // when the newest answered ping was sent; 0 for never
+	pingSentAt time.Duration // of the newest ping that a tie-breaker has answered; 0 for never
 	lastBeacon receivedBeacon
-	power      pair.Power
-	tail       *cib.CIB // the CIB after the whole log, as it was at the start
-	tailAt     uint64   // the log index of tail
 
-	carried         pair.Amendments // Marks.carried, until the log has them
-	rollbackUnsaved bool            // the disk lacks Marks.Rollback
-
-	proof        pair.Proof
-	fenced       command.Fencing // the record of that proof
-	fencings     int             // how many fencings of the peer are running
-	attemptEnded bool
-	failure      string // why the last attempt failed
+	power           pair.Power
+	proof           pair.Proof      // that the peer is off
+	fencingRecord   command.Fencing // the record of that proof, for the log
+	fencingsRunning int             // of the peer
+	attemptEnded    bool            // the loop's own attempt to fence is over
+	attemptFailure  string          // why it failed
 }
 
-// newestCIB returns the applied CIB, or tail if that is newer: after a start, raft applies nothing without a leader.
-func (n *findings) newestCIB(snap store.Snapshot) *cib.CIB {
-	if snap.Index < n.tailAt {
-		return n.tail
+// newestCIB returns the CIB that raft has applied, or that of the whole log if that is newer.
+func (f *findings) newestCIB(applied store.Snapshot) *cib.CIB {
+	if applied.Index < f.wholeLogIndex {
+		return f.wholeLogCIB
 	}
-	return snap.CIB
+	return applied.CIB
 }
 
 // loopState is what only the loop's goroutine uses.
 type loopState struct {
 	machine      pair.Machine
 	jobs         jobs
-	lastStepAt   time.Duration        // when the last step was made
+	lastStepAt   time.Duration
 	pendingAttrs []command.AttrChange // the attribute changes of the last branch, until the log has them
 	earlierOwned map[string]bool      // the instances that an earlier branch could run, until this one may too
-	settings     settings
-	sparing      sparing
+	settings     settingsCache
+	sparedInputs sparedInputs
 }
 
 // New makes a Loop. The store must not run yet, because its log may be one that the peer must not get.
 func New(cfg Config) *Loop {
-	p := &Loop{cfg: cfg, wakeup: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
+	p := &Loop{
+		cfg: cfg, marks: cfg.Marks,
+		wakeup: make(chan struct{}, 1), amendLock: make(chan struct{}, 1), dirtyLock: make(chan struct{}, 1),
+	}
 	p.lastStepAt = cfg.Clock()
 	p.detector = pair.NewDetector(cfg.Timing, cfg.Incarnation, p.lastStepAt)
 	p.jobs.running = map[string]context.CancelFunc{}
-	p.jobs.life, p.end = context.WithCancel(context.Background())
+	p.jobs.life, p.cancelJobs = context.WithCancel(context.Background())
 	role, peer := voteRoleOf(cfg.Store)
-	p.peer, p.carried = peer, cfg.Marks.carried
+	p.peer = peer
+	p.earlierBootAmendments = cfg.Marks.earlierBootAmendments
 	p.stale = pair.NewStaleWatch(cfg.Store.LastIndex())
 	p.loadSegment()
 	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed)
@@ -157,15 +184,15 @@ func New(cfg Config) *Loop {
 
 // Run works until ctx is done.
 func (p *Loop) Run(ctx context.Context) {
-	context.AfterFunc(ctx, p.end)
+	context.AfterFunc(ctx, p.cancelJobs)
 	if !p.cfg.Executor.Loaded(ctx) {
 		return
 	}
 	defer p.jobs.wait.Wait()
-	timer := time.NewTimer(time.Hour)
+	timer := time.NewTimer(idlePause)
 	defer timer.Stop()
 	for {
-		timer.Reset(cmp.Or(p.step(), time.Hour))
+		timer.Reset(cmp.Or(p.step(), idlePause))
 		p.stepDone.Ring()
 		if !p.sleep(ctx, timer.C) {
 			return
@@ -173,11 +200,16 @@ func (p *Loop) Run(ctx context.Context) {
 	}
 }
 
-// sleep returns when it is time for the next step; false if ctx has ended.
+// idlePause is the time between two steps outside a pair.
+const idlePause = time.Hour
+
+// sleep returns when it is time for the next step; false if ctx has ended. A change of the log ends it only if this
+// machine's role as a voter has changed.
 func (p *Loop) sleep(ctx context.Context, timer <-chan time.Time) bool {
 	for {
-		next := p.cfg.Store.Snapshot().Next
-		if role, _ := voteRoleOf(p.cfg.Store); role != p.decision.Facts.VoteRole { // only the loop changes the decision
+		logChanged := p.cfg.Store.Snapshot().Next
+		role, _ := voteRoleOf(p.cfg.Store)
+		if role != p.decision.Facts.VoteRole { // no lock, because only the loop changes the decision
 			return ctx.Err() == nil
 		}
 		select {
@@ -187,27 +219,19 @@ func (p *Loop) sleep(ctx context.Context, timer <-chan time.Time) bool {
 			return true
 		case <-p.wakeup:
 			return true
-		case <-next:
+		case <-logChanged:
 		}
 	}
 }
 
-// Tick is called whenever the node sends a lease request (a beat). A healthy pair makes its step then, so that the heartbeat is
-// sent together with the beat. A separate timer would wake both machines once more. It never waits.
+// Tick is called whenever the node sends a lease request. A healthy pair makes its step then, so that the heartbeat is
+// sent together with the request. A separate timer would wake both machines once more. It never waits.
 func (p *Loop) Tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if atRest(p.decision) {
+	if isHealthy(p.decision) {
 		wake.Nudge(p.wakeup)
 	}
-}
-
-// AwaitFirstHeartbeat returns when this run of the daemon has sent a heartbeat, or at once if the node is in no pair.
-func (p *Loop) AwaitFirstHeartbeat(ctx context.Context) {
-	p.await(ctx, func() bool {
-		role, _ := voteRoleOf(p.cfg.Store)
-		return role == pair.NoPair || p.sent.Seq > 0
-	})
 }
 
 // change calls set under the lock, and wakes the loop.
@@ -227,62 +251,60 @@ func (p *Loop) changeIfActive(job context.Context, set func()) {
 	})
 }
 
-// Receive handles a datagram if it is a pair heartbeat, and reports whether it was. It never waits.
-func (p *Loop) Receive(from string, payload []byte) (taken bool) {
-	if !pair.IsHeartbeat(payload) {
-		return false
-	}
-	heartbeat, err := pair.Decode(payload)
-	if err != nil {
-		p.cfg.Log.Debug("cannot decode a heartbeat from the other node of the pair", "from", from, "err", err)
-		return true
-	}
-	p.receive(from, heartbeat, (*pair.Detector).Receive)
-	return true
+// await waits until condition, which is called under the lock after each step, is true. It returns false if ctx ends.
+func (p *Loop) await(ctx context.Context, condition func() bool) bool {
+	return p.awaitAt(ctx, &p.stepDone, condition)
 }
 
-// answerEvery is how many heartbeats of the peer may go unanswered before this machine sends one early: the peer's timeout may be
-// shorter.
-const answerEvery = 3
+// awaitAt is await for a condition that changes only when a bell rings.
+func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, condition func() bool) bool {
+	for ctx.Err() == nil {
+		rung := bell.Wait() // before the test, so that no ring is missed
+		p.mu.Lock()
+		ok := condition()
+		p.mu.Unlock()
+		if ok {
+			return true
+		}
+		select {
+		case <-rung:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
 
-// receive passes a heartbeat of the peer to the detector, and wakes the loop if it needs a quick reaction.
-func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.Detector, time.Duration, pair.Heartbeat)) {
+// Mode returns the rules under which the node works now.
+func (p *Loop) Mode() pair.Mode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f := p.decision.Facts
-	if f.VoteRole == pair.NoPair && from != "" {
-		p.setPeer(from)
-	}
-	if from != p.peer || f.Withdrawn {
-		return
-	}
-	if p.stale.Hear(p.sent.Stamp, heartbeat) {
-		p.noteRollback()
-	}
-	was := p.detector.Last.State
-	take(&p.detector, p.cfg.Clock(), heartbeat)
-	is := p.detector.Last.State
-	answerDue := p.detector.Last.Seq >= p.sent.Echo.Seq+answerEvery
-	if was != is || answerDue || f.Contact != pair.InTouch {
-		wake.Nudge(p.wakeup)
-	}
+	peerIsDirty := p.detector.Last.Dirty && p.peerIsHeard()
+	return p.decision.Mode(p.report(), p.scope, p.hasUncommittedChanges(), peerIsDirty)
 }
 
-// setPeer makes a node the peer, and forgets what was heard of another one. The caller holds p.mu.
-func (p *Loop) setPeer(peer string) {
-	if peer != p.peer {
-		p.peer = peer
-		p.detector.Forget(p.cfg.Clock())
-	}
-}
+// hasUncommittedChanges reports whether this machine has something to commit before a DC may plan. The caller holds
+// p.mu.
+func (p *Loop) hasUncommittedChanges() bool { return p.marks.Dirty || len(p.earlierBootAmendments) > 0 }
 
-// NoteTraffic records any other datagram from a node as a sign of life. It never waits.
-func (p *Loop) NoteTraffic(from string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if from == p.peer && !p.decision.Facts.Withdrawn {
-		p.detector.NoteTraffic(p.cfg.Clock())
+// report returns the state of the pair for display. The caller holds p.mu.
+func (p *Loop) report() pair.Report {
+	r := pair.Report{
+		Node:              p.cfg.Name,
+		Peer:              p.peer,
+		State:             p.decision.State,
+		Facts:             p.decision.Facts,
+		FenceError:        p.attemptFailure,
+		Proxied:           p.learned.proxiedText,
+		TieBreakers:       strings.Join(p.tieBreakers, ", "),
+		TieBreakersSilent: p.lastPrecheck().TieBreaker == pair.Unanswered,
+		TakesIn:           pair.WholeSeconds(p.decision.TakesIn),
+		Exposure:          p.exposure(),
 	}
+	// The option may have been corrected since the last check.
+	if slices.Contains(p.tieBreakers, p.prechecked.localTieBreaker) {
+		r.OwnTieBreaker = p.prechecked.localTieBreaker
+	}
+	return r
 }
 
 // Known returns snap with the newest CIB on this machine, for display: after a boot alone, raft has applied nothing.
@@ -293,17 +315,15 @@ func (p *Loop) Known(snap store.Snapshot) store.Snapshot {
 	return snap
 }
 
-// Mode returns the rules under which the node works now.
-func (p *Loop) Mode() pair.Mode {
+// Reunions returns how often the two machines have rejoined in this run of the daemon.
+func (p *Loop) Reunions() pair.Reunions {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.decision.Mode(p.report(), p.scope, p.logLacksSome(), p.detector.Last.Dirty && p.peerIsHeard())
+	return p.reunions
 }
 
-// logLacksSome reports whether no DC may plan yet, because this machine has something to commit first. The caller holds p.mu.
-func (p *Loop) logLacksSome() bool { return p.marks.Dirty || len(p.carried) > 0 }
-
-// Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Loop.Stay].
+// Resign prepares a shutdown. It gives this machine's vote to its peer, and returns when the peer has it or cannot take
+// it. It lasts until [Loop.Stay].
 func (p *Loop) Resign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
 	defer cancel()
@@ -311,63 +331,31 @@ func (p *Loop) Resign(ctx context.Context) {
 	p.await(ctx, func() bool { return p.decision.ResignationIsOver() })
 }
 
-// Stay cancels Resign and Pause.
-func (p *Loop) Stay() { p.change(func() { p.leaving, p.pause = false, 0 }) }
-
-// Pause prepares a restart of the daemon on a branch, where nobody can grant one. It returns false in other states.
-func (p *Loop) Pause(span time.Duration) (apart bool) {
+// Pause prepares a restart of the daemon on a branch. No DC can grant a longer lease for it there, so the daemon grants
+// that itself. It returns false if the machine is not on a branch.
+func (p *Loop) Pause(restartTime time.Duration) (onBranch bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.decision.State.Apart() {
-		p.pause = span
-		p.hold()
+	if !p.decision.State.Apart() {
+		return false
 	}
-	return p.decision.State.Apart()
+	p.restartTime = restartTime
+	p.renewOwnLease()
+	return true
 }
 
-// hold renews or ends the lease that the daemon grants itself, as the decision says. The caller holds p.mu.
-func (p *Loop) hold() {
+// Stay cancels Resign and Pause.
+func (p *Loop) Stay() { p.change(func() { p.leaving, p.restartTime = false, 0 }) }
+
+// renewOwnLease renews or ends the lease that the daemon grants itself. It needs one if the peer may take resources
+// over without fencing: should the daemon hang, the lease ends and those resources stop. The caller holds p.mu.
+func (p *Loop) renewOwnLease() {
 	if p.decision.Actions.HeldLease > pair.Nothing {
-		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.pause))
+		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.restartTime))
 	} else {
 		p.cfg.Permit.Hold(0)
 	}
 	p.cfg.Permit.CapRideOut(p.rideOutCap)
-}
-
-// await waits until holds, which is called under the lock after each step, is true. It returns false if ctx ends.
-func (p *Loop) await(ctx context.Context, holds func() bool) bool {
-	return p.awaitAt(ctx, &p.stepDone, holds)
-}
-
-// awaitAt is await for a condition that changes only when a bell rings.
-func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) bool {
-	for ctx.Err() == nil {
-		moved := bell.Wait()
-		p.mu.Lock()
-		ok := holds()
-		p.mu.Unlock()
-		if ok {
-			return true
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-		}
-	}
-	return false
-}
-
-// report returns the state of the pair for display. The caller holds p.mu.
-func (p *Loop) report() pair.Report {
-	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, FenceError: p.failure, Proxied: p.learned.text,
-		TieBreakers: strings.Join(p.tieBreakers, ", "), TieBreakersSilent: p.lastPrecheck().TieBreaker == pair.Unanswered}
-	r.TakesIn = pair.WholeSeconds(p.decision.TakesIn)
-	r.Exposure = p.exposure()
-	if slices.Contains(p.tieBreakers, p.prechecked.own) { // the option may have been corrected since the last check
-		r.OwnTieBreaker = p.prechecked.own
-	}
-	return r
 }
 
 // entry makes a log entry in the name of the daemon.
@@ -375,9 +363,5 @@ func (p *Loop) entry(kind command.Kind) command.Entry {
 	return command.OwnEntry(kind, p.cfg.Name, time.Now())
 }
 
-// Reunions returns how often the two machines have rejoined in this run of the daemon.
-func (p *Loop) Reunions() pair.Reunions {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.reunions
-}
+// entryTemplate makes such an entry without a kind, for the functions of package command that fill it in.
+func (p *Loop) entryTemplate() command.Entry { return p.entry("") }

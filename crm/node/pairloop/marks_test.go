@@ -19,15 +19,15 @@ func TestMarksHoldForOneBoot(t *testing.T) {
 	} {
 		withFixture(t, name, func(t *testing.T, f *fixture) {
 			f.scope = &pair.Scope{Own: map[string]bool{"db": true}}
-			f.must(f.markForBoot(noteArmed, true))
+			f.must(f.setBootFlag(noteArmed))
 			f.must(f.markDirty())
 			f.must(f.markProof(time.Minute))
-			f.must(f.saveAmended(amended{Boot: 5, Own: f.scope.Own}))
+			f.must(f.saveAmendments(savedAmendments{Boot: 5, Own: f.scope.Own}))
 
 			m := f.marksAt(c.incarnation)
 			for mark, holds := range map[string]bool{
 				"armed": m.Armed, "dirty": m.Dirty, "fresh": m.Fresh,
-				"owned": m.owned["db"], "amended": m.amended.Own["db"],
+				"owned": m.ownInstances["db"], "amended": m.amendments.Own["db"],
 			} {
 				if holds != c.want {
 					t.Errorf("%s is %t, want %t", mark, holds, c.want)
@@ -43,13 +43,13 @@ func TestMarksHoldForOneBoot(t *testing.T) {
 func TestAmendmentsOutlastReboots(t *testing.T) {
 	withFixture(t, "two reboots", func(t *testing.T, f *fixture) {
 		stop := pair.Amendment{Resource: "db", Name: "target-role", Value: "Stopped"}
-		f.must(f.saveAmended(amended{Boot: 5, Amendments: pair.Amendments{stop}}))
-		if m := f.marksAt(incarnation(5, 1)); len(m.carried) != 0 {
-			t.Errorf("in the same boot: %v", m.carried)
+		f.must(f.saveAmendments(savedAmendments{Boot: 5, Amendments: pair.Amendments{stop}}))
+		if m := f.marksAt(incarnation(5, 1)); len(m.earlierBootAmendments) != 0 {
+			t.Errorf("in the same boot: %v", m.earlierBootAmendments)
 		}
 		for boot := uint64(6); boot <= 7; boot++ {
-			if m := f.marksAt(incarnation(boot, 0)); len(m.carried) != 1 || m.carried[0] != stop {
-				t.Errorf("in boot %d: %v", boot, m.carried)
+			if m := f.marksAt(incarnation(boot, 0)); len(m.earlierBootAmendments) != 1 || m.earlierBootAmendments[0] != stop {
+				t.Errorf("in boot %d: %v", boot, m.earlierBootAmendments)
 			}
 		}
 	})
@@ -85,7 +85,7 @@ func TestBranchTakesResultsOnlyWhenDirtyOnDisk(t *testing.T) {
 	} {
 		withFixture(t, name, func(t *testing.T, f *fixture) {
 			f.disk.Fill(c.full)
-			if err := f.beforeEntry(command.Entry{Kind: c.kind}); (err != nil) != c.refused {
+			if err := f.beforeBranchEntry(command.Entry{Kind: c.kind}); (err != nil) != c.refused {
 				t.Errorf("got the error %v, want a refusal: %t", err, c.refused)
 			}
 			onDisk, planless := f.marksAt(incarnation(5, 1)).Dirty, f.Mode().PlansNothing

@@ -67,9 +67,9 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 				return c.err
 			}
 			got := f.meetOnce(t.Context(), pair.Names{Self: "a", Peer: "b"})
-			if stops := f.agent.stops(); got != c.want || stops != c.stops || f.dirty() != c.dirty {
+			if stops := f.agent.stops(); got != c.want || stops != c.stops || f.isDirty() != c.dirty {
 				t.Errorf("got %v, the stops %q, dirty %t; want %v, %q, %t",
-					got, stops, f.dirty(), c.want, c.stops, c.dirty)
+					got, stops, f.isDirty(), c.want, c.stops, c.dirty)
 			}
 		})
 	}

@@ -12,97 +12,19 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file fences the peer, and passes the proof that it is off to the state machine (rule P3).
+// This file fences the peer in a two-node cluster, and passes the proof that it is off to the state machine. Only with
+// proof may this machine take everything over. A fence device's word is proof, and so is an administrator's
+// confirmation (rule P3).
+//
+// When the link is cut, each machine tries to fence the other. To keep them from both succeeding, they have alternating
+// time slots, called turns (rule P13).
 
-// BeginFencing must be called before any node is fenced. Call end afterwards, with the record of a success or with nil.
-func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
-	if !p.Mode().Needs(node) {
-		return func(*command.Fencing) {}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	proof := pair.Proof{From: from, Boot: p.peerBoot()}
-	p.fencings++
-	return func(f *command.Fencing) {
-		p.change(func() {
-			p.fencings--
-			if f != nil {
-				p.proof, p.fenced = proof, *f
-			}
-		})
-	}
-}
-
-// Outlast returns a context for fencing a node. For the peer it outlives ctx, because the peer's death ends the DC's term before
-// the device has answered. After ctx has ended, it ends when the peer is heard again or this machine has taken over.
-func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
-	if !p.Mode().Needs(node) {
-		return ctx, func() {}
-	}
-	lasting, cancel := context.WithCancelCause(p.jobs.life)
-	stop := context.AfterFunc(ctx, func() {
-		lastInFlight := p.cfg.Clock() + p.cfg.Timing.Beat // its last heartbeat may be on its way
-		p.await(lasting, func() bool {
-			now := p.cfg.Clock()
-			lastHeard := now - p.detector.Silence(now)
-			return lastHeard > lastInFlight || p.decision.State.Sole()
-		})
-		cancel(context.Cause(ctx))
-	})
-	return lasting, func() {
-		stop()
-		cancel(nil)
-	}
-}
-
-// peerBoot returns the peer's newest boot according to its heartbeats or the log. The caller holds p.mu.
-func (p *Loop) peerBoot() uint64 {
-	return controller.Boot(max(p.detector.Last.Incarnation, command.RecordOf(p.newestCIB(p.cfg.Store.Snapshot()), p.peer).Incarnation))
-}
-
-// Heard returns the newest known boot of a node, and whether the node is the peer and has been heard within detect-within.
-func (p *Loop) Heard(node string) (boot uint64, lately bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if node != p.peer || p.decision.Facts.VoteRole == pair.NoPair {
-		return 0, false
-	}
-	return p.peerBoot(), p.peerIsHeard() || p.decision.State == pair.Removed
-}
-
-// PeersAddress asks the network now whether a node that is the peer may still answer for a virtual IP (rule P7).
-func (p *Loop) PeersAddress(ctx context.Context, node string) (_ pair.Claim, inUse bool) {
-	if !p.Mode().Needs(node) {
-		return pair.Claim{}, false
-	}
-	const reach = pair.Everything // a confirmation hands over the data too
-	g := p.segment()
-	s := g.Summarize(p.ask(ctx, p.addresses(node), g, reach), reach)
-	return s.InUse, s.PeerAddresses == pair.Answered
-}
-
-// peerIsHeard reports whether a datagram has come within detect-within. The caller holds p.mu.
-func (p *Loop) peerIsHeard() bool {
-	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
-}
-
-// AwaitAlone waits until this machine has taken over as the only raft voter. Call it after a successful fencing of the peer.
-func (p *Loop) AwaitAlone(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
-	defer cancel()
-	if p.await(ctx, func() bool { return p.decision.State == pair.Alone }) {
-		return nil
-	}
-	r := p.Mode().Report
-	return fmt.Errorf(`timed out waiting for this machine to take over from %s (this machine's state is %q, expected "alone"); `+
-		"see the daemon's log for the reason", r.Peer, r.State)
-}
-
-// fence makes one attempt to fence the peer. It first tests the disk, because a machine that cannot write could not take over.
+// fence makes one attempt to fence the peer. It first tests the disk, because a machine that cannot write could not
+// take over. within is how soon the attempt must reach the device to finish in its turn.
 func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
-	err := p.markForBoot(noteWriteTest, true)
+	err := p.testDisk()
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -116,55 +38,141 @@ func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	p.changeIfActive(ctx, func() {
 		p.attemptEnded = true
 		if err != nil {
-			p.failure = err.Error()
+			p.attemptFailure = err.Error()
 		}
 	})
 }
 
-// Turn waits for this machine's turn to fence, and returns a context that ends with it. Turns prevent mutual fencing (rule P13).
+func (p *Loop) fenceReason() string {
+	p.mu.Lock()
+	facts := p.decision.Facts
+	p.mu.Unlock()
+	if facts.Contact == pair.InTouch && facts.PeerStops != pair.NoStops {
+		return "it could not stop its resources after its lease had ended"
+	}
+	return "it stopped answering at " + time.Now().Add(-p.peerSilence()).UTC().Format(time.TimeOnly) + " UTC"
+}
+
+// Turn waits for this machine's turn to fence, and returns a context that ends with it.
 func (p *Loop) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
 	p.await(ctx, func() bool { return p.turnEnds > p.cfg.Clock() })
 	turn, end := context.WithCancel(ctx)
 	go func() {
 		defer end()
-		for left := p.turnLasts(); left > 0 && turn.Err() == nil; left = p.turnLasts() {
-			wake.Sleep(turn, min(left, p.cfg.Timing.Beat)) // a step may move the end
+		for left := p.turnTimeLeft(); left > 0 && turn.Err() == nil; left = p.turnTimeLeft() {
+			wake.Sleep(turn, min(left, p.cfg.Timing.Beat)) // each step of the loop may move the end
 		}
 	}()
 	return turn, end
 }
 
-func (p *Loop) turnLasts() time.Duration {
+func (p *Loop) turnTimeLeft() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.turnEnds - p.cfg.Clock()
 }
 
-func (p *Loop) fenceReason() string {
-	p.mu.Lock()
-	f := p.decision.Facts
-	p.mu.Unlock()
-	if f.Contact == pair.InTouch && f.PeerStops != pair.NoStops {
-		return "it could not stop its resources after its lease had ended"
-	}
-	return "it stopped answering at " + time.Now().Add(-p.silence()).UTC().Format(time.TimeOnly) + " UTC"
-}
-
-// askPower polls the fence devices until they report the peer as off, then asks them whether this machine is on (rule P16).
+// askPower polls the fence devices until they report the peer as off, then asks them whether this machine is on. Those
+// answers may allow a fencing before the turns begin (rule P16).
 func (p *Loop) askPower(ctx context.Context, peer string) {
 	if !p.cfg.AwaitOff(ctx, peer) {
 		return
 	}
 	p.changeIfActive(ctx, func() { p.power.PeerOff = true })
-	if !wake.Sleep(ctx, p.cfg.Timing.Beat) { // the first answer may be enough to fence, which needs the device
+	// The first answer may be enough to fence, so leave the device free for one step of the loop.
+	if !wake.Sleep(ctx, p.cfg.Timing.Beat) {
 		return
 	}
 	on := p.cfg.SeenOn(ctx)
 	p.changeIfActive(ctx, func() { p.power.SelfOn = on })
 }
 
-func (p *Loop) silence() time.Duration {
+// isNeededPeer reports whether a node is the peer, and the log cannot commit without it.
+func (p *Loop) isNeededPeer(node string) bool { return p.Mode().Needs(node) }
+
+// BeginFencing must be called before any node is fenced. Call end afterwards, with the record of a success or with nil.
+func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
+	if !p.isNeededPeer(node) {
+		return func(*command.Fencing) {}
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.detector.Silence(p.cfg.Clock())
+	proof := pair.Proof{From: from, Boot: p.peerBoot()} // it is void if the peer boots again
+	p.fencingsRunning++
+	return func(success *command.Fencing) {
+		p.change(func() {
+			p.fencingsRunning--
+			if success != nil {
+				p.proof, p.fencingRecord = proof, *success
+			}
+		})
+	}
+}
+
+// peerBoot returns the number of the peer's newest boot, according to its heartbeats or the log. The caller holds p.mu.
+func (p *Loop) peerBoot() uint64 {
+	inHeartbeat := p.detector.Last.Incarnation
+	inLog := command.RecordOf(p.newestCIB(p.cfg.Store.Snapshot()), p.peer).Incarnation
+	return controller.Boot(max(inHeartbeat, inLog))
+}
+
+// Outlast returns the context for a fencing that the leader has ordered. ctx ends with the leader's term, and the
+// peer's death ends that term before the device has answered. So for the peer, the result outlasts ctx until the peer
+// is heard again or this machine has taken over.
+func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
+	if !p.isNeededPeer(node) {
+		return ctx, func() {}
+	}
+	fencing, cancel := context.WithCancelCause(p.jobs.life)
+	stopWatching := context.AfterFunc(ctx, func() {
+		lateArrivalsUntil := p.cfg.Clock() + p.cfg.Timing.Beat // a dead peer's last heartbeat may be on its way
+		p.await(fencing, func() bool {
+			now := p.cfg.Clock()
+			lastHeard := now - p.detector.Silence(now)
+			return lastHeard > lateArrivalsUntil || p.decision.State.Sole()
+		})
+		cancel(context.Cause(ctx))
+	})
+	return fencing, func() {
+		stopWatching()
+		cancel(nil)
+	}
+}
+
+// AwaitAlone waits until this machine has taken over as the only raft voter. Call it after a successful fencing of the
+// peer.
+func (p *Loop) AwaitAlone(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
+	defer cancel()
+	if p.await(ctx, func() bool { return p.decision.State == pair.Alone }) {
+		return nil
+	}
+	report := p.Mode().Report
+	return fmt.Errorf("timed out waiting for this machine to take over from %s "+
+		`(this machine's state is %q, expected "alone"); `+
+		"see the daemon's log for the reason", report.Peer, report.State)
+}
+
+// Heard returns the newest known boot of a node, and whether the node is the peer and has been heard within
+// detect-within. A peer that has removed this machine from the cluster sends it nothing, but is known to be alive.
+func (p *Loop) Heard(node string) (boot uint64, lately bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if node != p.peer || p.decision.Facts.VoteRole == pair.NoPair {
+		return 0, false
+	}
+	return p.peerBoot(), p.peerIsHeard() || p.decision.State == pair.Removed
+}
+
+// PeersAddress asks the network now whether a node that is the peer may still answer for a virtual IP. If so, an
+// administrator's confirmation that it is off is refused (rule P7).
+func (p *Loop) PeersAddress(ctx context.Context, node string) (_ pair.Claim, inUse bool) {
+	if !p.isNeededPeer(node) {
+		return pair.Claim{}, false
+	}
+	const takeover = pair.Everything // a confirmation hands over the data too
+	segment := p.segment()
+	probes := p.probeAddresses(ctx, p.addresses(node), segment, takeover)
+	survey := segment.Summarize(probes, takeover)
+	return survey.InUse, survey.PeerAddresses == pair.Answered
 }

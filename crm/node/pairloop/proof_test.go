@@ -31,8 +31,8 @@ func TestWhichFencingIsProof(t *testing.T) {
 			end := f.BeginFencing(c.node, pair.Device)
 			f.hearBoot("b", 4)
 			end(c.record)
-			if f.proof != c.want || f.fencings != 0 {
-				t.Errorf("the proof is %+v, with %d fencings running; want %+v and none", f.proof, f.fencings, c.want)
+			if f.proof != c.want || f.fencingsRunning != 0 {
+				t.Errorf("the proof is %+v, with %d fencings running; want %+v and none", f.proof, f.fencingsRunning, c.want)
 			}
 		})
 	}
@@ -81,7 +81,7 @@ func TestFencingNeedsAWorkingDisk(t *testing.T) {
 			f.fence(t.Context(), "b", time.Second)
 			if fenced != c.want || !f.attemptEnded {
 				t.Errorf("fenced is %t (%s), want %t; the attempt has ended: %t",
-					fenced, f.failure, c.want, f.attemptEnded)
+					fenced, f.attemptFailure, c.want, f.attemptEnded)
 			}
 		})
 	}

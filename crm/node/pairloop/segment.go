@@ -9,125 +9,130 @@ import (
 
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
-	"systole/crm/control/risk"
 	"systole/resources/executor"
 )
 
-// This file learns the peer's MAC addresses, and those of proxies (routers that answer ARP for the virtual IPs), while both
-// machines are in contact. After a failure, only an ARP answer that may be the peer's blocks a takeover. The result is saved on
-// disk.
+// This file learns who is who on the network segment of the virtual IPs, while both machines of a two-node cluster are
+// in contact.
+//
+// After a failure, an ARP answer for a virtual IP blocks the takeover, because the peer may be alive. But some routers
+// answer ARP in the place of other hosts; they are called proxies here. So each machine learns the MAC addresses of its
+// peer and of the proxies in advance, and saves them on disk. Only an answer that may be the peer's then blocks a
+// takeover.
 
 // PathNetInfo is the URL path of the request for the peer's [pair.NetInfo].
 const PathNetInfo = "/rpc/pair/card"
 
+// noteSegment is the name under which the store keeps the [pair.Segment].
 const noteSegment = "segment"
-
-// learned is what learnSegment has found.
-type learned struct {
-	segment  pair.Segment
-	proxied  []string // the virtual IPs that a proxy answers for
-	text     string   // the same for display, with those that the peer has found
-	peerInfo pair.NetInfo
-}
-
-// NetInfo returns this machine's MAC addresses and virtual IPs, for the peer.
-func (p *Loop) NetInfo() pair.NetInfo {
-	c := pair.NetInfo{MACs: p.cfg.Wire.MACs()}
-	for _, a := range p.cfg.Executor.Active() {
-		settled := a.Role == executor.RoleStarted && (a.InFlight == "" || a.InFlight == "monitor")
-		if settled && risk.Of(a.Op.Agent) == risk.Address {
-			c.Holds = append(c.Holds, a.Op.Params["ip"])
-		}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	c.Proxied = p.learned.proxied
-	c.Spares = p.cables.spares
-	c.WantsBeacon = p.cables.unheard > 0
-	return c
-}
-
-func (p *Loop) fetchNetInfo(ctx context.Context, peer string) (c pair.NetInfo, err error) {
-	ctx, cancel := context.WithTimeout(ctx, precheckEvery)
-	defer cancel()
-	err = p.cfg.Query(ctx, peer, PathNetInfo, struct{}{}, &c)
-	return c, err
-}
-
-// loadSegment reads what earlier runs have learned. If that fails, every ARP answer blocks a takeover, which is safe.
-func (p *Loop) loadSegment() {
-	text, err := p.cfg.Store.TextNote(noteSegment)
-	if err == nil && len(text) > 0 {
-		err = json.Unmarshal(text, &p.learned.segment)
-	}
-	if err != nil {
-		p.cfg.Log.Warn("cannot read the saved list of ARP proxies", "err", err)
-	}
-	p.cfg.Wire.SetProxies(p.learned.segment.Proxies)
-}
-
-func (p *Loop) saveSegment(g pair.Segment) {
-	text, _ := json.Marshal(g)                    // cannot fail: it has only strings
-	saved, _ := p.cfg.Store.TextNote(noteSegment) // after an error it is written again
-	if bytes.Equal(text, saved) {
-		return
-	}
-	if err := p.cfg.Store.SetTextNote(noteSegment, text); err != nil {
-		p.cfg.Log.Warn("cannot save the list of ARP proxies", "err", err)
-	}
-}
-
-func (p *Loop) segment() pair.Segment {
-	p.mu.Lock()
-	g := p.learned.segment
-	p.mu.Unlock()
-	g.Own = p.cfg.Wire.MACs()
-	return g
-}
 
 // probePause is the time between two probes, because switches limit the rate of ARP.
 const probePause = 250 * time.Millisecond
 
-// learnSegment probes the virtual IPs one by one for proxies, until ctx ends.
+// learnedNetwork is what the jobs in this file have found.
+type learnedNetwork struct {
+	segment     pair.Segment // the MAC addresses of the peer and of the proxies
+	proxiedIPs  []string     // the virtual IPs that a proxy answers for
+	proxiedText string       // the same for display, with those that the peer has found
+	peerInfo    pair.NetInfo
+}
+
+// segment returns what has been learned, with this machine's own MAC addresses as they are now.
+func (p *Loop) segment() pair.Segment {
+	p.mu.Lock()
+	segment := p.learned.segment
+	p.mu.Unlock()
+	segment.Own = p.cfg.Wire.MACs()
+	return segment
+}
+
+// learnSegment probes the virtual IPs one by one for proxies, again and again until ctx ends.
 func (p *Loop) learnSegment(ctx context.Context, peer string) {
 	for ctx.Err() == nil {
 		addresses := p.addresses(peer)
-		theirs := p.refreshNetInfo(ctx, peer)
-		var proxied []string
-		for _, a := range addresses {
-			if p.learnAddress(ctx, peer, a) {
-				proxied = append(proxied, a.params["ip"])
+		peerInfo := p.refreshNetInfo(ctx, peer)
+		var proxiedIPs []string
+		for _, address := range addresses {
+			if p.learnAddress(ctx, peer, address) {
+				proxiedIPs = append(proxiedIPs, address.ip())
 			}
 			if !wake.Sleep(ctx, probePause) {
 				return
 			}
 		}
-		g := p.segment()
+		segment := p.segment()
 		p.changeIfActive(ctx, func() {
-			p.cfg.Wire.SetProxies(g.Proxies)
-			p.learned.proxied = proxied
-			p.learned.text = g.Describe(slices.Concat(proxied, theirs.Proxied))
+			p.cfg.Wire.SetProxies(segment.Proxies)
+			p.learned.proxiedIPs = proxiedIPs
+			p.learned.proxiedText = segment.Describe(slices.Concat(proxiedIPs, peerInfo.Proxied))
 		})
-		p.saveSegment(g)
+		p.saveSegment(segment)
 		wake.Sleep(ctx, precheckEvery)
 	}
 }
 
+// learnAddress probes one virtual IP, and reports whether a proxy has answered.
+//
+// It skips an address that is not up, because the probe would fail the duplicate detection of its start. The address
+// must still be up after the probe: only then is a third host that has answered surely a proxy.
+func (p *Loop) learnAddress(ctx context.Context, peer string, address address) (proxied bool) {
+	isUp := func() bool {
+		if address.activeHere {
+			return slices.Contains(p.NetInfo().Holds, address.ip())
+		}
+		return slices.Contains(p.refreshNetInfo(ctx, peer).Holds, address.ip())
+	}
+	if !isUp() {
+		return false
+	}
+	probe := p.probeARP(ctx, address, withoutRelayTest)
+	if len(probe.Responders) == 0 || !isUp() {
+		return false
+	}
+	segment, proxied := p.segment().Learn(probe)
+	p.changeIfActive(ctx, func() { p.learned.segment = segment })
+	return proxied
+}
+
+// NetInfo returns this machine's MAC addresses and virtual IPs, for the peer.
+func (p *Loop) NetInfo() pair.NetInfo {
+	info := pair.NetInfo{MACs: p.cfg.Wire.MACs()}
+	for _, active := range p.cfg.Executor.Active() {
+		isSteady := active.InFlight == "" || active.InFlight == "monitor"
+		if active.Role == executor.RoleStarted && isSteady && isAddress(active.Op.Agent) {
+			info.Holds = append(info.Holds, active.Op.Params["ip"])
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	info.Proxied = p.learned.proxiedIPs
+	info.Spares = p.cables.ownAddresses
+	info.WantsBeacon = p.cables.checksWithoutBeacon > 0
+	return info
+}
+
 // refreshNetInfo fetches and records the peer's NetInfo. On failure it returns an empty one, and keeps the old record.
 func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
-	theirs, err := p.fetchNetInfo(ctx, peer)
+	info, err := p.fetchNetInfo(ctx, peer)
 	if err != nil {
 		return pair.NetInfo{}
 	}
 	p.changeIfActive(ctx, func() {
-		p.learned.segment = p.learned.segment.WithPeerInfo(theirs)
-		p.learned.peerInfo = theirs
+		p.learned.segment = p.learned.segment.WithPeerInfo(info)
+		p.learned.peerInfo = info
 	})
-	return theirs
+	return info
 }
 
-// followNetInfo fetches the peer's NetInfo after each change of the CIB. An address may have started on a new device of the peer,
-// whose MAC address would otherwise be mistaken for that of a proxy.
+func (p *Loop) fetchNetInfo(ctx context.Context, peer string) (info pair.NetInfo, err error) {
+	ctx, cancel := context.WithTimeout(ctx, precheckEvery)
+	defer cancel()
+	err = p.cfg.Query(ctx, peer, PathNetInfo, struct{}{}, &info)
+	return info, err
+}
+
+// followNetInfo fetches the peer's NetInfo after each change of the cluster's state. An address may have started on a
+// new device of the peer, whose MAC address would otherwise be mistaken for that of a proxy.
 func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	for {
 		changed := p.cfg.Store.Snapshot().Next
@@ -143,23 +148,25 @@ func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	}
 }
 
-// learnAddress probes one address, and reports whether a proxy has answered. It skips an address that is not up, because
-// the probe would fail the duplicate detection of its start.
-func (p *Loop) learnAddress(ctx context.Context, peer string, a address) (proxied bool) {
-	held := func() bool {
-		if a.here {
-			return slices.Contains(p.NetInfo().Holds, a.params["ip"])
-		}
-		return slices.Contains(p.refreshNetInfo(ctx, peer).Holds, a.params["ip"])
+// loadSegment reads what earlier runs have learned. If that fails, every ARP answer blocks a takeover, which is safe.
+func (p *Loop) loadSegment() {
+	text, err := p.cfg.Store.TextNote(noteSegment)
+	if err == nil && len(text) > 0 {
+		err = json.Unmarshal(text, &p.learned.segment)
 	}
-	if !held() {
-		return false
+	if err != nil {
+		p.cfg.Log.Warn("cannot read the saved list of ARP proxies", "err", err)
 	}
-	probe := p.probe(ctx, a, false)
-	if len(probe.Responders) == 0 || !held() {
-		return false
+	p.cfg.Wire.SetProxies(p.learned.segment.Proxies)
+}
+
+func (p *Loop) saveSegment(segment pair.Segment) {
+	text, _ := json.Marshal(segment)              // cannot fail: it has only strings
+	saved, _ := p.cfg.Store.TextNote(noteSegment) // after an error it is written again
+	if bytes.Equal(text, saved) {
+		return
 	}
-	g, proxied := p.segment().Learn(probe)
-	p.changeIfActive(ctx, func() { p.learned.segment = g })
-	return proxied
+	if err := p.cfg.Store.SetTextNote(noteSegment, text); err != nil {
+		p.cfg.Log.Warn("cannot save the list of ARP proxies", "err", err)
+	}
 }

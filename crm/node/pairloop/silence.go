@@ -2,125 +2,139 @@ package pairloop
 
 import (
 	"context"
-	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
-	"systole/crm/config/effective"
 	"systole/crm/consensus/transport"
-	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
 )
 
-// This file finds, while both machines are in contact, the NICs of virtual IPs on which nobody answers; see [pair.Silence].
+// This file finds a NIC of a virtual IP that has a carrier but leads nowhere, as behind a broken switch port. If a
+// second cluster link keeps the two machines in contact, nothing else would notice.
+//
+// On that NIC, the machine probes a third host and the peer. It also asks the peer whether the network works from its
+// side, so that a dead switch is not blamed on the NIC. [pair.Silence.Next] turns the answers into a verdict. The agent
+// of the virtual IP then avoids a silent NIC.
 
 // PathView is the URL path of the request for the peer's [pair.PeersView].
 const PathView = "/rpc/pair/view"
 
-// ViewRequest asks about the network of a virtual IP.
+// ViewRequest asks the peer what it finds on the network of a virtual IP.
 type ViewRequest struct {
 	Resource string `json:"resource"`
 }
 
-// View probes the network of a virtual IP for the peer.
-func (p *Loop) View(ctx context.Context, r ViewRequest) (view pair.PeersView) {
-	p.mu.Lock()
-	hosts, peer := p.tieBreakers, p.peer
-	p.mu.Unlock()
-	at := p.attach(p.addresses(peer), hosts)
-	for i, a := range at.addresses {
-		if a.id == r.Resource && at.each[i].Works() {
-			view = pair.PeersView{Holds: a.here, ThirdHost: p.askThirdHosts(ctx, at, i)}
-		}
-	}
-	return view
-}
+// nicVerdicts has the verdict on each NIC, by the name of its device.
+type nicVerdicts = map[string]pair.Silence
 
-// askThirdHosts pings the tie-breakers on the network of an address. Only without one does it rely on a router's ARP answer,
-// which a hypervisor may give in its place.
-func (p *Loop) askThirdHosts(ctx context.Context, at attachments, address int) pair.Answer {
-	nic := at.each[address]
-	p.mu.Lock()
-	near := slices.DeleteFunc(slices.Clone(p.tieBreakers), func(host string) bool { return !slices.Contains(nic.Neighbours, host) })
-	p.mu.Unlock()
-	if len(near) > 0 {
-		return p.ping(ctx, near)
-	}
-	return p.resolve(ctx, pair.Uplinks{nic}.Neighbours(at.virtual()), p.cfg.Timing.DetectWithin)()
-}
-
-// checkNICs judges the NICs of the virtual IPs, given the last verdicts, and tells the agents.
-func (p *Loop) checkNICs(ctx context.Context, peer string, at attachments, last map[string]pair.Silence) (verdicts map[string]pair.Silence, anySilent bool) {
-	verdicts = map[string]pair.Silence{}
-	for i, a := range at.each {
-		_, isJudged := verdicts[a.Device]
-		switch isChecked := effective.TruthOr(at.addresses[i].params["link_check"], true); {
-		case isJudged, !isChecked, a.Device == "", a.Loopback:
-		case a.Down:
-			verdicts[a.Device] = pair.Unproven
-		default:
-			verdicts[a.Device] = p.judgeNIC(ctx, peer, at, i, last[a.Device])
+// checkNICs judges the NICs of the virtual IPs, given the last verdicts, and passes the new ones to the agents.
+func (p *Loop) checkNICs(
+	ctx context.Context, peer string, attached attachments, last nicVerdicts,
+) (verdicts nicVerdicts, anySilent bool) {
+	verdicts = nicVerdicts{}
+	for i, nic := range attached.nics {
+		_, alreadyJudged := verdicts[nic.Device]
+		isRealNIC := nic.Device != "" && !nic.Loopback
+		if alreadyJudged || !isRealNIC || !attached.addresses[i].checksLink() {
+			continue
 		}
-		anySilent = anySilent || verdicts[a.Device] != pair.Heard
+		verdict := pair.Unproven // a NIC that is down must show afterwards that it works
+		if !nic.Down {
+			verdict = p.judgeNIC(ctx, peer, attached, i, last[nic.Device])
+		}
+		verdicts[nic.Device] = verdict
+		anySilent = anySilent || verdict != pair.Heard
 	}
 	p.changeIfActive(ctx, func() { p.cfg.Wire.SetSilences(verdicts) })
 	return verdicts, anySilent
 }
 
-// judgeNIC judges the NIC of an address. It sends nothing while a cluster link over that NIC works.
-func (p *Loop) judgeNIC(ctx context.Context, peer string, at attachments, address int, last pair.Silence) pair.Silence {
-	device := at.each[address].Device
-	if p.hearsLink(peer, device) == pair.Answered {
+// judgeNIC judges the NIC of the virtual IP with index i. It sends nothing while a cluster link over that NIC works.
+func (p *Loop) judgeNIC(ctx context.Context, peer string, attached attachments, i int, last pair.Silence) pair.Silence {
+	address, device := attached.addresses[i], attached.nics[i].Device
+	if p.linkAnswer(peer, device) == pair.Answered {
 		return pair.Heard
 	}
-	thirdHost := p.askThirdHosts(ctx, at, address)
+	thirdHost := p.askThirdHosts(ctx, attached, i)
 	if thirdHost == pair.Answered && last == pair.Heard {
 		return pair.Heard
 	}
-	var theirs pair.PeersView
-	asking, cancel := context.WithTimeout(ctx, precheckEvery+p.cfg.Timing.DetectWithin)
-	defer cancel()
-	_ = p.cfg.Query(asking, peer, PathView, ViewRequest{at.addresses[address].id}, &theirs) // no answer is no evidence
-	if theirs == (pair.PeersView{}) {
+	peersView := p.fetchPeersView(ctx, peer, address)
+	if peersView == (pair.PeersView{}) { // nothing shows that the network works, so the NIC is not to blame
 		return pair.Heard
 	}
-	// The peer is asked last, so that a network which has returned meanwhile is not taken for a dead NIC.
-	return last.Next(p.askPeer(ctx, peer, device, at.addresses[address]), thirdHost, theirs)
+	// The peer is probed last, so that a network which has returned meanwhile is not taken for a dead NIC.
+	return last.Next(p.probePeer(ctx, peer, device, address), thirdHost, peersView)
 }
 
-// askPeer reports whether the peer answers on a device: through a cluster link, or else by ARP for its own address on that network.
-func (p *Loop) askPeer(ctx context.Context, peer, device string, a address) pair.Answer {
-	overLink := p.hearsLink(peer, device)
+// askThirdHosts pings the tie-breakers (the configured third hosts) on the network of the virtual IP with index i. Only
+// without one does it rely on a router's ARP answer, which a hypervisor may give in its place.
+func (p *Loop) askThirdHosts(ctx context.Context, attached attachments, i int) pair.Answer {
+	nic := attached.nics[i]
+	isElsewhere := func(host string) bool { return !slices.Contains(nic.Neighbours, host) }
 	p.mu.Lock()
-	own := p.learned.peerInfo.Spares[a.params["ip"]]
+	tieBreakers := slices.DeleteFunc(slices.Clone(p.tieBreakers), isElsewhere)
 	p.mu.Unlock()
-	if overLink == pair.Answered || own == "" {
+	if len(tieBreakers) > 0 {
+		return p.ping(ctx, tieBreakers)
+	}
+	return p.resolve(ctx, pair.Uplinks{nic}.Neighbours(attached.virtualIPs()))
+}
+
+// fetchPeersView asks the peer to probe the network of a virtual IP. Without an answer, the view is zero.
+func (p *Loop) fetchPeersView(ctx context.Context, peer string, address address) (view pair.PeersView) {
+	ctx, cancel := context.WithTimeout(ctx, precheckEvery+p.cfg.Timing.DetectWithin)
+	defer cancel()
+	_ = p.cfg.Query(ctx, peer, PathView, ViewRequest{Resource: address.id}, &view)
+	return view
+}
+
+// View answers that request on the peer.
+func (p *Loop) View(ctx context.Context, request ViewRequest) (view pair.PeersView) {
+	peer, tieBreakers := p.peerAndTieBreakers()
+	attached := p.findAttachments(p.addresses(peer), tieBreakers)
+	for i, address := range attached.addresses {
+		if address.id == request.Resource && attached.nics[i].Works() {
+			view = pair.PeersView{Holds: address.activeHere, ThirdHost: p.askThirdHosts(ctx, attached, i)}
+		}
+	}
+	return view
+}
+
+// probePeer reports whether the peer answers on a device: through a cluster link, or else by ARP for its own address on
+// the network of the virtual IP.
+func (p *Loop) probePeer(ctx context.Context, peer, device string, address address) pair.Answer {
+	overLink := p.linkAnswer(peer, device)
+	p.mu.Lock()
+	peerIP := p.learned.peerInfo.Spares[address.ip()]
+	p.mu.Unlock()
+	if overLink == pair.Answered || peerIP == "" {
 		return overLink
 	}
-	return p.resolve(ctx, []pair.Neighbour{{Device: device, Host: own}}, p.cfg.Timing.DetectWithin)()
+	return p.resolve(ctx, []pair.Neighbour{{Device: device, Host: peerIP}})
 }
 
-// hearsLink reports whether the peer's datagrams arrive on a device. It returns Unasked if no cluster link uses the device.
-func (p *Loop) hearsLink(peer, device string) pair.Answer {
+// linkAnswer reports whether the peer's datagrams arrive on a device. It returns Unasked if no cluster link uses the
+// device.
+func (p *Loop) linkAnswer(peer, device string) pair.Answer {
 	answer := pair.Unasked
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
-		switch {
-		case p.deviceOf(link) != device:
-		case p.isSilent(link):
-			answer = pair.Unanswered
-		default:
+		if p.deviceOf(link) != device {
+			continue
+		}
+		if !p.isSilent(link) {
 			return pair.Answered
 		}
+		answer = pair.Unanswered
 	}
 	return answer
 }
 
 // deviceOf returns the device that reaches a link's far end directly, or "".
 func (p *Loop) deviceOf(link transport.Link) string {
-	far, _ := netip.ParseAddrPort(link.Addr) // no device leads to an invalid one
-	if zone := far.Addr().Zone(); zone != "" {
+	far, _ := netip.ParseAddrPort(link.Addr)   // no device leads to an invalid one
+	if zone := far.Addr().Zone(); zone != "" { // as in fe80::1%eth0
 		return zone
 	}
 	return p.cfg.Wire.Attachment(map[string]string{"ip": far.Addr().String()}, nil).Device
@@ -131,26 +145,7 @@ func (p *Loop) isSilent(link transport.Link) bool {
 	return time.Since(link.Heard) > missedBeats*p.cfg.Timing.Beat
 }
 
-// linkCheckEvery is how often the links are looked at, and a silent NIC is probed again.
-const linkCheckEvery = 500 * time.Millisecond
-
-// awaitPrecheck waits until the next precheck is due. That is at once if a NIC goes down, or one of several links falls silent or
-// returns.
-func (p *Loop) awaitPrecheck(ctx context.Context, peer string, silentLinks []string, nics map[string]pair.Silence) {
-	ctx, cancel := context.WithTimeout(ctx, precheckEvery)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	defer cancel()
-	if len(p.cfg.Fabric.Peer(peer).Links) > 1 {
-		watching.Go(func() {
-			defer cancel()
-			wake.Sleep(ctx, linkCheckEvery)
-			wake.Until(ctx, linkCheckEvery, func() bool { return !slices.Equal(p.silentLinks(peer), silentLinks) })
-		})
-	}
-	p.cfg.Wire.AwaitLinkLoss(ctx, slices.Collect(maps.Keys(nics)))
-}
-
+// silentLinks returns the far addresses of the cluster links on which nothing arrives.
 func (p *Loop) silentLinks(peer string) (addrs []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
 		if p.isSilent(link) {

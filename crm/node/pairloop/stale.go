@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// This file offers the agents the pair's evidence that this machine's copy of the services' data is stale.
+// This file tells the resource agents of a two-node cluster when this machine's copy of the services' data may be
+// stale. The agent for DRBD acts on that. There are two causes: the machine was restored from a snapshot (a rollback),
+// or the peer may have served clients without it.
 
 // Rollback returns a number that changes whenever this machine is found restored from a snapshot; 0 if it never was.
 func (p *Loop) Rollback() uint64 {
@@ -14,30 +16,38 @@ func (p *Loop) Rollback() uint64 {
 	return p.marks.Rollback
 }
 
-// LeftBehind returns the last span in which a peer that was out of reach may have served clients; zero if there was none.
+// LeftBehind returns the last span in which a peer that was out of reach may have served clients; zero if there was
+// none.
 func (p *Loop) LeftBehind() (from, until time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at, paused := p.stale.PausedAt(); paused {
-		return time.Now().Add(at - p.cfg.Clock()), time.Now()
+	// If this machine was paused and has not been in touch since, the span lasts from the pause until now.
+	if pausedAt, paused := p.stale.PausedAt(); paused {
+		ago := p.cfg.Clock() - pausedAt
+		return time.Now().Add(-ago), time.Now()
 	}
+	// Otherwise only one moment is known: that of the last network probe which left it possible.
 	return p.peerMayHaveServed, p.peerMayHaveServed
 }
 
 // noteRollback records that this machine was restored from a snapshot. The caller holds p.mu.
 func (p *Loop) noteRollback() {
 	p.cfg.Log.Warn("this machine was restored from a snapshot: its peer remembers a later state of it")
-	p.marks.Rollback, p.rollbackUnsaved = uint64(time.Now().UnixNano()), true
+	p.marks.Rollback = uint64(time.Now().UnixNano())
+	p.rollbackUnsaved = true
 }
 
-// keepRollback saves the mark, so that a restart of the daemon does not forget it.
-func (p *Loop) keepRollback(ctx context.Context) {
-	p.retry(ctx, "saving the pair's state to disk", p.saveRollback)
-}
-
+// saveRollback writes that record to disk, so that a restart of the daemon does not forget it.
 func (p *Loop) saveRollback() error {
-	mark := p.Rollback()
-	err := p.cfg.Store.SetNote(noteRollback, mark)
-	p.change(func() { p.rollbackUnsaved = p.rollbackUnsaved && err != nil })
+	err := p.cfg.Store.SetNote(noteRollback, p.Rollback())
+	p.change(func() {
+		if err == nil {
+			p.rollbackUnsaved = false
+		}
+	})
 	return err
+}
+
+func (p *Loop) saveRollbackWithRetries(ctx context.Context) {
+	p.retry(ctx, savingState, p.saveRollback)
 }

@@ -1,0 +1,139 @@
+package pairloop
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/consensus/wake"
+	"systole/crm/control/pair"
+)
+
+// This file surveys the network while the peer of a two-node cluster is silent. The peer may be dead, or this machine
+// may be the one that is cut off. So each survey asks two questions:
+//
+//   - Does this machine's own network work? It pings the tie-breakers (configured third hosts, such as the router),
+//     asks its direct neighbours by ARP, and reads the carrier of its NICs.
+//   - Does anybody still answer for the peer's virtual IPs?
+//
+// Without proof that the peer is off, a takeover needs yes to the first and no to the second (rule P7).
+// crm/control/pair decides that from the [pair.Survey].
+
+// firstNeighbourWait is how long the first survey waits for a neighbour's ARP answer. It is short, so that it does not
+// delay a takeover.
+const firstNeighbourWait = 20 * time.Millisecond
+
+// keepSurveying repeats the survey, quickly at first: the addresses of a dead daemon fall silent soon after its
+// heartbeats.
+func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
+	timing := p.cfg.Timing
+	neighbourWait := firstNeighbourWait
+	everUsed := map[string]bool{}
+	for pause := timing.Beat / 2; ; pause = min(2*pause, timing.DetectWithin) {
+		p.surveyOnce(ctx, peer, settings, neighbourWait, everUsed)
+		neighbourWait = timing.DetectWithin / 2
+		if !wake.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// surveyOnce makes one survey, and passes it to the loop. It adds to everUsed the virtual IPs that either machine runs;
+// that set lasts for as long as the peer is silent.
+func (p *Loop) surveyOnce(
+	ctx context.Context, peer string, settings pair.Settings, neighbourWait time.Duration, everUsed map[string]bool,
+) {
+	// The own network comes first, because without one, silence for a virtual IP means nothing.
+	attachedBefore := p.findAttachments(p.addresses(peer), settings.TieBreakers)
+	awaitNeighbour := p.startResolving(ctx, attachedBefore.neighbours(), neighbourWait)
+	tieBreaker := p.ping(ctx, settings.TieBreakers)
+
+	addresses := p.addresses(peer) // again, because the pings may have taken a while
+	segment := p.segment()
+	probes := p.probeAddresses(ctx, addresses, segment, settings.Takeover)
+	beacon := p.peerBeacon()
+	for i, address := range addresses {
+		everUsed[address.id] = everUsed[address.id] || address.recordedOnEither
+		probes[i].Used = everUsed[address.id]
+		probes[i].InBeacon = beacon.Runs(i)
+	}
+
+	survey := segment.Summarize(probes, settings.Takeover)
+	survey.TieBreaker = tieBreaker
+	survey.Neighbour = awaitNeighbour()
+	// The probes count only if the carrier was there both before and after them.
+	attachedAfter := p.findAttachments(addresses, nil)
+	survey.NoCarrier = attachedBefore.uplinks().NoCarrier() || attachedAfter.uplinks().NoCarrier()
+	survey.Received = attachedAfter.uplinks().Received()
+	survey.Lacks, survey.Holds = attachedAfter.lacksAndHolds()
+	if lostSomeNetwork := survey.Lacks != 0; lostSomeNetwork {
+		survey.Movable = p.movableAddresses(addresses, pair.Taker{Name: peer, Reach: settings.Takeover})
+	}
+
+	p.changeIfActive(ctx, func() {
+		p.cfg.Wire.SetProxies(segment.IgnoredMACs(probes, settings.Takeover))
+		p.survey = survey
+		if survey.PeerMayServe(p.lastPrecheck()) {
+			p.peerMayHaveServed = time.Now()
+		}
+		p.beacons = attachedAfter.beaconConfig(p.cfg.Name, peer)
+	})
+}
+
+// maxParallelProbes is how many addresses are asked for at the same time.
+const maxParallelProbes = 64
+
+// probeAddresses finds out who answers for each virtual IP. takeover is what depends on the result: the more it covers,
+// the more answers count as the peer's.
+func (p *Loop) probeAddresses(
+	ctx context.Context, addresses []address, segment pair.Segment, takeover pair.Reach,
+) (probes []pair.Probe) {
+	for batch := range slices.Chunk(addresses, maxParallelProbes) {
+		results := make([]pair.Probe, len(batch))
+		var requests sync.WaitGroup
+		for i, address := range batch {
+			requests.Go(func() { results[i] = p.probeAddress(ctx, address, segment, takeover) })
+		}
+		requests.Wait()
+		probes = append(probes, results...)
+	}
+	return probes
+}
+
+// addressPingWait is the timeout of a ping to a virtual IP. It delays a takeover on a network that answers ARP for a
+// dead peer.
+const addressPingWait = 300 * time.Millisecond
+
+// probeAddress asks for a virtual IP by ARP. Where that answer alone does not show that the address is in use, it also
+// pings it.
+func (p *Loop) probeAddress(ctx context.Context, a address, segment pair.Segment, takeover pair.Reach) pair.Probe {
+	probe := p.probeARP(ctx, a, withRelayTest)
+	// A load balancer's backend has the address on its loopback device, and would answer its own ping.
+	if segment.NeedsPing(probe, takeover) && !p.cfg.Wire.Has(probe.IP) {
+		ctx, cancel := context.WithTimeout(ctx, addressPingWait)
+		defer cancel()
+		probe.AnswersPing = p.ping(ctx, []string{probe.IP}) == pair.Answered
+	}
+	return probe
+}
+
+// keepPinging notes when the newest ping was sent that a tie-breaker has answered. A machine whose peer is gone counts
+// the grace period of its next network outage from that moment (rule P22).
+func (p *Loop) keepPinging(ctx context.Context, tieBreakers []string) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for ctx.Err() == nil {
+		for _, host := range tieBreakers {
+			requests.Go(func() {
+				pinging, cancel := context.WithTimeout(ctx, p.cfg.Timing.DetectWithin)
+				defer cancel()
+				sentAt := p.cfg.Clock()
+				if p.cfg.Wire.Ping(pinging, host) {
+					p.changeIfActive(ctx, func() { p.pingSentAt = max(p.pingSentAt, sentAt) })
+				}
+			})
+		}
+		wake.Sleep(ctx, pair.PingEvery(p.cfg.Timing))
+	}
+}
