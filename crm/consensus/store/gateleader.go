@@ -134,7 +134,8 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 func (g *gate) lastFormerContact(term uint64, voters []string) (time.Duration, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.leader.NoteOlderAnswer(string(g.self), term, g.voter.LastAnswerBefore(term)) // this node's own report, as one of the voters
+	// This node is one of the voters, so its own report counts too.
+	g.leader.NoteOlderAnswer(string(g.self), term, g.voter.LastAnswerBefore(term))
 	return g.leader.LastOlderAnswer(term, voters)
 }
 

@@ -66,8 +66,8 @@ func (g *gate) updateFollower(id raft.ServerID, term uint64, note func(*follower
 	note(g.follower(id, term))
 }
 
-// markOutstanding starts the clock for a peer that owes an acknowledgement, unless it is running. LogOwedSince is in the future while
-// the peer loads a snapshot.
+// markOutstanding starts the clock for a peer that owes an acknowledgement, unless it is running. LogOwedSince is
+// in the future while the peer loads a snapshot.
 func (f *follower) markOutstanding(now time.Duration) {
 	if f.LogOwedSince == 0 || f.LogOwedSince > now {
 		f.LogOwedSince = now

@@ -10,7 +10,7 @@ import (
 // voter can (rule W5 in crm/consensus/lease/DESIGN.md).
 
 const (
-	// deferralFactor times lease.Timing.NoProgressTimeout (the no-progress timeout) is the length of a deferral: about a minute.
+	// deferralFactor times lease.Timing.NoProgressTimeout is the length of a deferral: about a minute.
 	deferralFactor = 12
 	// maxDeferredTimeouts ends a deferral early: after that many heartbeat timeouts without a leader, the voter becomes a
 	// candidate anyway. The others have had time for three elections by then.
@@ -69,5 +69,6 @@ func (g *gate) defersCandidacy(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock()
-	return now < g.deferral.until && now-max(g.deferral.since, g.voter.LastAnswerBefore(term)) < maxDeferredTimeouts*g.timing.Heartbeat
+	leaderlessFor := now - max(g.deferral.since, g.voter.LastAnswerBefore(term))
+	return now < g.deferral.until && leaderlessFor < maxDeferredTimeouts*g.timing.Heartbeat
 }
