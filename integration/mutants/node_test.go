@@ -9,10 +9,10 @@ var nodeMutants = []mutant{
 	{name: "a migration comes unannounced", test: provocation + "lost_moves",
 		edits: []edit{{"crm/node/arrival.go", "len(a.fabric.Peer(target).Links) == 0", "true"}}},
 	{name: "nobody acts for a dead daemon", test: provocation + "long_kills", edits: []edit{
-		{"crm/node/leaseholder/deputy.go", "if !ok || kept.End == 0", "if true || !ok || kept.End == 0"},
+		{"crm/node/leaseholder/deputy.go", "hadLease := found", "hadLease := false && found"},
 	}},
 	{name: "a stricter policy is only promised", test: provocation + "a_stricter_policy",
-		edits: []edit{{"crm/node/leaseholder/permit.go", "NoPolicy && policy == lease.PolicyIgnore", "NoPolicy"}}},
+		edits: []edit{{"crm/node/leaseholder/permit.go", "NoPolicy && required == lease.PolicyIgnore", "NoPolicy"}}},
 	{name: "a voter leaves with its vote", test: provocation + "voters_leave",
 		edits: []edit{{"crm/node/voters.go", "p.Leaving = r.Online && ", "p.Leaving = false && "}}},
 	{name: "nodes that fall silent together are fenced at once", test: "crm/node.TestNodesSilentAtOnceAreAskedAgain",

@@ -239,11 +239,11 @@ var pairMutants = []mutant{
 	{name: "deadline: a new daemon has new time", test: killsAt,
 		edits: []edit{{"crm/control/pair/takeover.go", "o.EchoAge == noEcho", "false"}}},
 	{name: "deadline: an isolated machine kills nothing", test: kills,
-		edits: []edit{{"crm/node/leaseholder/rideout.go", " && r.forcing.Load() == 0", ""}}},
+		edits: []edit{{"crm/node/leaseholder/rideout.go", " && p.forcing.Load() == 0", ""}}},
 	{name: "deadline: the deputy goes by the timeouts", test: kills,
-		edits: []edit{{"crm/node/leaseholder/force.go", "min(grace, a.fixed())", "grace"}}},
+		edits: []edit{{"crm/node/leaseholder/force.go", "min(stopTime, a.fixed())", "stopTime"}}},
 	{name: "deadline: a branch puts off force", test: "crm/node/leaseholder.TestForceFollowsWhatThePeerKnows",
-		edits: []edit{{"crm/node/leaseholder/giveup.go", " && !f.Apart", ""}}},
+		edits: []edit{{"crm/node/leaseholder/giveup.go", " && !facts.CopyIsPrivate", ""}}},
 	{name: "hold: an isolated machine takes it", test: holds,
 		edits: []edit{{"crm/control/pair/hold.go", " || s.Takes == Nothing", ""}}},
 	{name: "hold: it is taken early", test: holds, edits: []edit{
@@ -265,5 +265,5 @@ var pairMutants = []mutant{
 		{"crm/control/risk/risk.go", "kind == Data || (kind == Unknown &&", "((kind == Data || kind == Unknown) &&"},
 	}},
 	{name: "A6 a DC's grant opens the guard", test: "crm/node/leaseholder.TestDeferredStops",
-		edits: []edit{{"crm/node/leaseholder/permit.go", "r.deferring() && !g.Prolongs()", "false"}}},
+		edits: []edit{{"crm/node/leaseholder/beats.go", "p.deferring() && !grant.Prolongs()", "false"}}},
 }

@@ -11,18 +11,20 @@ const (
 // and of retries.
 var rideOutMutants = []mutant{
 	{name: "R1 the policy is due with the lease", test: hiccupStory + "pause",
-		edits: []edit{{"crm/node/leaseholder/permit.go", "over := end + rideOut.Span", "over := end"}}},
+		edits: []edit{{"crm/node/leaseholder/permit.go", "s.end + s.rideOut.Span", "s.end"}}},
 	{name: "R1 quick resources ride out", test: hiccupStory + "cut",
 		edits: []edit{{"crm/node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`}}},
 	{name: "R1 the deputy does not wait", test: hiccupStory + "killed", edits: []edit{
-		{"crm/node/leaseholder/deputy.go", "r := New(", "kept.RideOut.Span, due = 0, firstStop\nr := New("},
+		{"crm/node/leaseholder/deputy.go",
+			"e := newDeputyEnforcer(",
+			"saved.RideOut.Span, policyDue = 0, firstStop\ne := newDeputyEnforcer("},
 	}},
 	{name: "R2 a stricter request does not bind", test: leaseClaim,
 		edits: []edit{{"crm/consensus/lease/rideout.go", "n.rideOut = n.rideOut.stricter(r)", ""}}},
 	{name: "R2 an interim grant confirms", test: leaseClaim,
 		edits: []edit{{"crm/consensus/lease/rideout.go", " && !g.Interim", ""}}},
 	{name: "R3 a grant opens the guard at once", test: hiccupStory + "shedding",
-		edits: []edit{{"crm/node/leaseholder/permit.go", "end = r.lapse.end", ""}}},
+		edits: []edit{{"crm/node/leaseholder/permit.go", "s.end = p.quickStop.leaseEnd", ""}}},
 	{name: "R4 a suspect is lost", test: leaseClaim,
 		edits: []edit{{"crm/consensus/lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt"}}},
 	{name: "R4 proofs do not wait", test: leaseClaim,

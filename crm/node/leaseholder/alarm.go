@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Alarm is a one-shot timer, used for lease renewals and for the end of the lease. The daemon (cmd/systoled) uses a timer of the
-// kernel, which needs less CPU time than one of the Go runtime.
+// Alarm is a one-shot timer, used for lease renewals and for the end of the lease. The daemon (cmd/systoled) uses a
+// timer of the kernel, which needs less CPU time than one of the Go runtime.
 type Alarm interface {
 	// Set makes it ring after d. An earlier setting is dropped.
 	Set(d time.Duration)
@@ -22,6 +22,7 @@ type timerAlarm struct {
 	closed chan struct{}
 }
 
+// NewTimerAlarm returns an Alarm that is not set.
 func NewTimerAlarm() Alarm {
 	a := &timerAlarm{Timer: time.NewTimer(time.Hour), closed: make(chan struct{})}
 	a.Stop()

@@ -11,188 +11,218 @@ import (
 	"systole/resources/executor"
 )
 
-// Enforcer applies no-quorum-policy when this node's lease has ended: usually it stops all resources, and kills those that
-// take too long (rule N2 in crm/consensus/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its
-// own timer and depends on none of them. The kernel guard has silenced the addresses already.
+// This file applies the policy (no-quorum-policy) after this node's lease has ended, because the other nodes count on
+// that (rule N2 in crm/consensus/lease/DESIGN.md). Usually the policy is to stop all resources. It is due after the
+// ride-out, a grace period in which only the quick resources, such as virtual IPs, stop. Resources that may keep
+// running without a lease are called spared.
+
+// LeaseEnded is the cause in the executor's reports of what the enforcer has stopped.
+const LeaseEnded = "the node lease ended"
+
+const (
+	// pollInterval is how often the enforcer checks the clock without a lease, and a deputy with one: timers stand
+	// still while the machine is suspended, but the lease does not.
+	pollInterval = 250 * time.Millisecond
+	// policyRetry is the pause before a failed policy is applied again. Until it has succeeded, the node asks for no
+	// new lease: a service that may still run here must not become active again.
+	policyRetry = 5 * time.Second
+	// untilWoken is the pause when there is nothing to poll for: the permit or its alarm wakes the enforcer.
+	untilWoken = time.Hour
+)
+
+// Enforcer applies the policy, and kills resources that take too long to stop. It must work even if every other part
+// of the daemon hangs, so it has its own timer and depends on none of them.
 type Enforcer struct {
 	cfg    Config
 	permit *Permit
 	exec   *executor.Executor
-	bound  bound
+	bound  bound // how long the stops may take; see giveup.go
 
 	// Run's goroutine owns these.
-	done          lease.Policy  // the policy that has been applied since the lease ended
-	since         time.Duration // the end of the ride-out (the grace period after the lease) that done refers to
-	limit         time.Duration // when resources that have not stopped are killed; 0 for never
-	deferredUntil time.Duration // when the stops were last deferred; their time counts from then
+	applied      lease.Policy  // the policy that has been applied since the lease ended; NoPolicy for none
+	appliedFor   time.Duration // the end of the ride-out after which it was applied
+	killAt       time.Duration // when resources that have not stopped are killed; 0 for never
+	lastDeferred time.Duration // when the stops were last put off (deferral.go); their time counts from then
 }
 
 // NewEnforcer returns the enforcer of a permit. It does nothing before Run.
-func NewEnforcer(r *Permit, exec *executor.Executor) *Enforcer {
-	k := &Enforcer{cfg: r.cfg, permit: r, exec: exec}
-	if note := r.cfg.Note; note != nil {
-		k.bound.allowance.Store(int64(note.Load()))
+func NewEnforcer(permit *Permit, exec *executor.Executor) *Enforcer {
+	e := &Enforcer{cfg: permit.cfg, permit: permit, exec: exec}
+	if note := permit.cfg.Note; note != nil {
+		e.bound.allowance.Store(int64(note.Load()))
 	}
-	return k
+	return e
 }
 
 // Run works until ctx is done.
-func (k *Enforcer) Run(ctx context.Context) {
-	timer := time.NewTimer(time.Hour)
+func (e *Enforcer) Run(ctx context.Context) {
+	timer := time.NewTimer(untilWoken)
 	defer timer.Stop()
-	var wait sync.WaitGroup
-	defer wait.Wait()
-	defer k.cfg.Ending.Close()
-	wait.Go(func() { k.cfg.Ending.Run(k.permit.wake) })
+	var alarm sync.WaitGroup
+	defer alarm.Wait()
+	defer e.cfg.Ending.Close()
+	alarm.Go(func() { e.cfg.Ending.Run(e.permit.wakeEnforcer) })
 	for {
-		timer.Reset(k.reconcile(ctx))
+		timer.Reset(e.reconcile(ctx))
 		select {
 		case <-ctx.Done():
 			return
-		case <-k.permit.changed:
+		case <-e.permit.changed:
 		case <-timer.C:
 		}
 	}
 }
 
-// pollInterval is how often the enforcer checks the clock without a lease, and a deputy with one: timers stand still while
-// the machine is suspended, but the lease does not.
-const pollInterval = 250 * time.Millisecond
-
-// reconcile applies the policy if that is due and not done yet, and returns when to call it again.
-func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
-	s := k.permit.snapshot()
-	if left := s.end - k.cfg.Clock(); left > 0 {
-		if k.done != lease.NoPolicy {
-			k.done = lease.NoPolicy
-			k.resume(ctx)
+// reconcile does what the permit's present phase asks for, and returns how soon to call it again.
+func (e *Enforcer) reconcile(ctx context.Context) time.Duration {
+	state := e.permit.snapshot()
+	if left := state.end - e.cfg.Clock(); left > 0 {
+		if e.applied != lease.NoPolicy {
+			e.resume(ctx)
 		}
-		k.cfg.Ending.Set(left)
-		return time.Hour
+		e.cfg.Ending.Set(left)
+		return untilWoken
 	}
-	if s.end == 0 { // there has been no lease yet
-		return time.Hour
+	if state.end == 0 { // there has been no lease yet
+		return untilWoken
 	}
-	if k.deferStops(ctx) {
-		return min(pollInterval, cmp.Or(k.permit.UntilDue(), pollInterval))
+	if e.deferStops(ctx) {
+		return min(pollInterval, cmp.Or(e.permit.UntilDue(), pollInterval)) // never 0, which would spin
 	}
-	if k.cfg.Clock() < s.rideOutEnd {
-		return k.stopQuick(ctx)
+	if e.cfg.Clock() < state.rideOutEnd {
+		return e.stopQuick(ctx)
 	}
-	// Apply the policy again if another lease has ended since, or if a live migration has arrived after the stops.
-	if k.since != s.rideOutEnd || k.done.StopsAll() && len(k.exec.Unspared()) > 0 {
-		k.done = lease.NoPolicy
+	return e.settle(ctx, state)
+}
+
+// resume undoes a freeze when there is a lease again. Stopped resources are started by the DC, the leading node.
+func (e *Enforcer) resume(ctx context.Context) {
+	e.applied = lease.NoPolicy
+	e.cfg.Log.Info("this node has a lease again and may run resources")
+	if err := e.exec.Thaw(ctx); err != nil && ctx.Err() == nil {
+		e.cfg.Log.Warn("some resources could not be unfrozen", "err", err)
 	}
-	if !k.permit.fulfils(k.done, s.policy) {
-		if !k.permit.settle(lease.NoPolicy) { // a new lease has just arrived
+}
+
+// settle applies a policy that is due, unless that has been done. Then it tells the permit, which may take a lease
+// again. It returns how soon to call it again.
+func (e *Enforcer) settle(ctx context.Context, state permitState) time.Duration {
+	if e.mustApplyAgain(state) {
+		e.applied = lease.NoPolicy
+	}
+	if !satisfies(e.applied, state.policy) {
+		if stillDue := e.permit.settle(lease.NoPolicy); !stillDue { // a new lease has just arrived
 			return 0
 		}
-		if !k.applyPolicy(ctx, s) {
-			return k.pause()
+		if !e.applyPolicy(ctx, state) {
+			return e.retryPause()
 		}
-		k.done, k.since, k.limit = s.policy, s.rideOutEnd, 0
+		e.applied, e.appliedFor = state.policy, state.rideOutEnd
+		e.killAt = 0
 	}
-	if !k.permit.MustSettle() {
+	if !e.permit.MustSettle() {
 		return pollInterval
 	}
-	if k.delivered(ctx) {
-		k.permit.settle(k.done)
+	if e.awaitResultsLogged(ctx) {
+		e.permit.settle(e.applied)
 	}
 	return 0
 }
 
-// policyRetry is the pause before a failed policy is applied again. Until it has succeeded, the node asks for no new lease: a
-// service that may still run here must not become active again.
-const policyRetry = 5 * time.Second
+// mustApplyAgain reports whether the policy that was applied last no longer counts.
+func (e *Enforcer) mustApplyAgain(state permitState) bool {
+	if e.appliedFor != state.rideOutEnd {
+		return true // another lease has ended since
+	}
+	return e.applied.StopsAll() && len(e.exec.Unspared()) > 0 // a live migration has arrived after the stops
+}
 
-// pause returns the time until the next attempt: policyRetry, or less if the kill is due sooner.
-func (k *Enforcer) pause() time.Duration {
-	if left := k.limit - k.cfg.Clock(); left > 0 {
-		return min(policyRetry, left)
+// retryPause returns the time until the next attempt: policyRetry, or less if the kill is due sooner.
+func (e *Enforcer) retryPause() time.Duration {
+	if untilKill := e.killAt - e.cfg.Clock(); untilKill > 0 {
+		return min(policyRetry, untilKill)
 	}
 	return policyRetry
 }
 
-// applyPolicy carries out the policy that the DC relies on, and says whether that succeeded.
-func (k *Enforcer) applyPolicy(ctx context.Context, s permitState) bool {
-	k.cfg.Log.Log(ctx, events.LevelNotable, "node lease ended: no DC has answered", "policy", s.policy.String())
+// applyPolicy carries out the policy that the DC relies on, and reports whether that succeeded.
+func (e *Enforcer) applyPolicy(ctx context.Context, state permitState) bool {
+	e.cfg.Log.Log(ctx, events.LevelNotable, "node lease ended: no DC has answered", "policy", state.policy.String())
 	var err error
-	switch s.policy {
+	switch state.policy {
 	case lease.PolicyIgnore:
 		return true
 	case lease.PolicyFreeze:
-		err = k.exec.Freeze(ctx)
+		err = e.exec.Freeze(ctx)
 	case lease.PolicySuicide:
-		if k.cfg.Suicide != nil {
-			k.cfg.Suicide(LeaseEnded)
+		if e.cfg.Suicide != nil {
+			e.cfg.Suicide(LeaseEnded)
 		}
-		fallthrough
+		err = e.stopInTime(ctx, state) // the machine has not been reset
 	default:
-		err = k.stop(ctx, max(s.due, k.deferredUntil), s.policy == lease.PolicyDemote)
+		err = e.stopInTime(ctx, state)
 	}
-	k.permit.stopFailed.Store(err != nil)
+	e.permit.stopFailed.Store(err != nil)
 	if err != nil && ctx.Err() == nil {
-		k.cfg.Log.Error("some resources may still be running here, so this node stays out of the cluster: stop them by hand, or reboot the machine",
-			"policy", s.policy.String(), "err", err)
+		e.cfg.Log.Error("some resources may still be running here, so this node stays out of the cluster: "+
+			"stop them by hand, or reboot the machine", "policy", state.policy.String(), "err", err)
 	}
 	return err == nil
 }
 
-// LeaseEnded is the cause in the executor's reports of what the enforcer has stopped.
-const LeaseEnded = "the node lease ended"
-
-// stop stops or demotes the resources on this node. Those that exceed their time are killed, and then stopped once more to clean
-// up, because without fencing another node starts them soon.
-func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) error {
-	stopAll := k.exec.StopUnspared
-	if demote {
-		stopAll = k.exec.DemoteAll
+// stopInTime stops or demotes the resources on this node. Those that exceed their time are killed, because without
+// fencing another node starts them soon. They are then stopped once more, to clean up.
+func (e *Enforcer) stopInTime(ctx context.Context, state permitState) error {
+	onlyDemote := state.policy == lease.PolicyDemote
+	stopAll := e.exec.StopUnspared
+	if onlyDemote {
+		stopAll = e.exec.DemoteAll
 	}
-	if k.limit == 0 && k.exec.Loaded(ctx) { // before that, nothing seems to run here that could take time
-		if grace := k.grace(k.exec.Active(), nil); grace > 0 {
-			k.limit = due + k.allowance().of(grace)
+	if e.killAt == 0 && e.exec.Loaded(ctx) { // until the executor has loaded its state, nothing seems to run here
+		if stopTime := e.stopTime(e.exec.Active()); stopTime > 0 {
+			e.killAt = max(state.policyDue, e.lastDeferred) + e.allowance().limit(stopTime)
 		}
 	}
-	if k.limit == 0 {
+	if e.killAt == 0 {
 		return stopAll(ctx, LeaseEnded)
 	}
-	killed := make(chan struct{})
-	force := time.AfterFunc(k.limit-k.cfg.Clock(), func() {
-		defer close(killed)
-		if err := k.exec.Kill(ctx, demote); err != nil {
-			k.cfg.Log.Error("some resources could not be forcibly stopped", "err", err)
+
+	killDone := make(chan struct{})
+	killTimer := time.AfterFunc(e.killAt-e.cfg.Clock(), func() {
+		defer close(killDone)
+		if err := e.exec.Kill(ctx, onlyDemote); err != nil {
+			e.cfg.Log.Error("some resources could not be forcibly stopped", "err", err)
 		}
 	})
 	err := stopAll(ctx, LeaseEnded)
-	if force.Stop() || ctx.Err() != nil {
+	if beforeKill := killTimer.Stop(); beforeKill || ctx.Err() != nil {
 		return err
 	}
-	<-killed
+	<-killDone
 	return stopAll(ctx, LeaseEnded)
 }
 
-// delivered waits briefly for the results of all operations to be in the cluster's log, and reports whether they are. When a node
-// returns, the DC deletes its history and probes everything. A late result would then make a resource seem active twice.
-func (k *Enforcer) delivered(ctx context.Context) bool {
-	if k.done.KeepsAll() {
+// mayHaveToStop reports whether a resource that is not spared is active, or the executor cannot tell.
+func (e *Enforcer) mayHaveToStop(ctx context.Context) bool {
+	return !e.exec.Loaded(ctx) || len(e.exec.Unspared()) > 0
+}
+
+// awaitResultsLogged waits briefly for the results of all operations to be in the cluster's log, and reports whether
+// they are. When a node returns, the DC deletes its history and probes everything. A late result would then make a
+// resource seem active twice.
+func (e *Enforcer) awaitResultsLogged(ctx context.Context) bool {
+	if e.applied.KeepsAll() {
 		return true // nothing was stopped, so old results are still true
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	await := k.exec.Settled
-	if len(k.exec.Active()) > len(k.exec.Unspared()) { // the operations of spared resources go on
-		await = k.exec.Delivered
+	await := e.exec.Settled
+	if runsSpared := len(e.exec.Active()) > len(e.exec.Unspared()); runsSpared {
+		await = e.exec.Delivered // their operations go on, so wait only for the results that exist now
 	}
 	err := await(ctx)
 	if err != nil {
-		<-ctx.Done() // the executor may have ended
+		<-ctx.Done() // an executor that has ended fails at once, and the caller would spin
 	}
 	return err == nil
-}
-
-func (k *Enforcer) resume(ctx context.Context) {
-	k.cfg.Log.Info("this node has a lease again and may run resources")
-	if err := k.exec.Thaw(ctx); err != nil && ctx.Err() == nil {
-		k.cfg.Log.Warn("some resources could not be unfrozen", "err", err)
-	}
 }

@@ -25,14 +25,15 @@ func TestForceFollowsWhatThePeerKnows(t *testing.T) {
 		facts Facts
 		want  time.Duration
 	}{
-		{"set", Facts{Fixed: 8 * s, Recorded: 200 * s, Current: true}, 4 * s},
-		{"lowered", Facts{Fixed: 4 * s, Recorded: 8 * s, Current: true}, 2 * s},
-		{"raised", Facts{Fixed: 20 * s, Recorded: 4 * s, Current: true}, 2 * s},
-		{"recorded on a branch", Facts{Fixed: 20 * s, Recorded: 20 * s, Current: true, Apart: true}, 2 * s},
+		{"set", Facts{Fixed: 8 * s, Recorded: 200 * s, RecordedByThisRun: true}, 4 * s},
+		{"lowered", Facts{Fixed: 4 * s, Recorded: 8 * s, RecordedByThisRun: true}, 2 * s},
+		{"raised", Facts{Fixed: 20 * s, Recorded: 4 * s, RecordedByThisRun: true}, 2 * s},
+		{"recorded on a branch",
+			Facts{Fixed: 20 * s, Recorded: 20 * s, RecordedByThisRun: true, CopyIsPrivate: true}, 2 * s},
 		{"an old record", Facts{Fixed: 20 * s, Recorded: 20 * s}, 2 * s},
-		{"recorded in the log", Facts{Fixed: 20 * s, Recorded: 20 * s, Current: true}, 10 * s},
-		{"removed", Facts{Recorded: 20 * s, Current: true}, 10 * s},
-		{"recorded again", Facts{Recorded: cfg.Timing.GiveUp, Current: true}, 0},
+		{"recorded in the log", Facts{Fixed: 20 * s, Recorded: 20 * s, RecordedByThisRun: true}, 10 * s},
+		{"removed", Facts{Recorded: 20 * s, RecordedByThisRun: true}, 10 * s},
+		{"recorded again", Facts{Recorded: cfg.Timing.GiveUp, RecordedByThisRun: true}, 0},
 	} {
 		k.GiveUp(func() Facts { return step.facts })
 		if own, deputy := k.ForceAfter(), newRun().ForceAfter(); own != step.want || deputy != step.want {

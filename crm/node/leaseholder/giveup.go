@@ -11,161 +11,178 @@ import (
 	"systole/resources/executor"
 )
 
-// This file maintains the give-up bound: the longest time that this node needs to stop its resources after its lease has
-// ended, usually the sum of their stop timeouts. Without fencing, the DC starts them elsewhere after that time. So the node
-// promises a bound in its beats, and refuses a start that needs a longer one until the DC has committed that.
+// This file maintains the give-up bound: the longest time that this node needs to stop its resources after its lease
+// has ended. Usually that is a minimum, Timing.GiveUp, plus the sum of their stop timeouts. Without fencing, the DC
+// (the leading node) starts them elsewhere after that time. So the node promises a bound in its heartbeats, the DC
+// records it in the CIB, and the node refuses a start that needs a longer bound until that is recorded.
+//
+// The node keeps its promise by killing what has not stopped in time. An [allowance] says when.
 
 // Facts is what this node's copy of the CIB says about its bound.
 type Facts struct {
-	// Recorded is the bound in the CIB. Current is false if an earlier run of the daemon recorded it, so it may be out of date.
-	Recorded    time.Duration
-	Current     bool
-	StopTimeout func(resources.Op) time.Duration // the configured timeout of a resource's stop; 0 if unknown
-	Alone       bool                             // nobody waits for this node's stops: it has left in good order, or no other node can be DC
-	Fixed       time.Duration                    // the bound that takeover-deadline asks for, whatever runs; 0 for none
-	Apart       bool                             // the copy is private: this machine of a two-node cluster has lost its peer
+	Recorded          time.Duration // the bound in the CIB
+	RecordedByThisRun bool          // if an earlier run of the daemon promised it, it may be out of date
+	CopyIsPrivate     bool          // this machine of a two-node cluster has lost its peer, which does not see the copy
+	NobodyWaits       bool          // for this node's stops: it has left in good order, or no other node can be DC
+	Fixed             time.Duration // the bound that takeover-deadline asks for, whatever runs; 0 for none
+	// StopTimeout returns the configured timeout of a resource's stop; 0 if it is unknown.
+	StopTimeout func(resources.Op) time.Duration
 }
 
 // bound is the promised give-up bound, with the ordered starts that it must cover too.
 type bound struct {
-	mu        sync.Mutex
-	promised  time.Duration
-	ordered   map[string]ordered // by instance
-	allowance atomic.Int64
+	allowance atomic.Int64 // an allowance; atomic, so that the stops never wait for mu
+
+	mu       sync.Mutex
+	promised time.Duration
+	ordered  map[string]orderedStart // by instance
 }
 
-// ordered is a resource that the DC has ordered to start. Its stop timeout counts towards the bound until the executor has it, or
-// until the DC stops repeating the order. Thus the bound covers all the orders of a batch together.
-type ordered struct {
-	op    resources.Op
-	until time.Time
+// orderedStart is a resource that the DC has ordered to start. Its stop timeout counts towards the bound until the
+// executor has it, or until the DC stops repeating the order. Thus the bound covers all the orders of a batch together.
+type orderedStart struct {
+	op      resources.Op
+	expires time.Time
 }
 
-// GiveUp returns the bound to promise. It first saves the matching time for the kill, so that the deputy (the process that stops
-// the resources if the daemon dies) would keep the bound too. facts is called under a lock.
-func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
-	b := &k.bound
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	f, running := facts(), k.exec.Active()
+// GiveUp returns the bound to promise. It first saves the matching time for the kill, so that the deputy (the process
+// that stops the resources if the daemon dies) would keep the bound too. readFacts is called under a lock.
+func (e *Enforcer) GiveUp(readFacts func() Facts) time.Duration {
+	e.bound.mu.Lock()
+	defer e.bound.mu.Unlock()
+	facts, running := readFacts(), e.exec.Active()
 	var next allowance
-	if f.Fixed > 0 {
-		next = k.promiseFixed(f)
+	if facts.Fixed > 0 {
+		next = e.promiseFixed(facts)
 	} else {
-		next = k.promiseTimeouts(running, f)
+		next = e.promiseTimeouts(running, facts)
 	}
-	earlier := k.allowance()
-	peerKnows := f.Current && !f.Apart && f.Recorded == b.promised
-	if !peerKnows && (earlier.fixed() > 0 || next.fixed() > 0) { // the peer may rely on either bound
-		next = next.stricter(earlier, k.grace(running, nil))
+
+	// While a change of takeover-deadline has not reached the peer, the peer may rely on either bound.
+	earlier := e.allowance()
+	involvesDeadline := earlier.isFixed() || next.isFixed()
+	peerKnows := facts.RecordedByThisRun && !facts.CopyIsPrivate && facts.Recorded == e.bound.promised
+	if involvesDeadline && !peerKnows {
+		next = next.stricter(earlier, e.stopTime(running))
 	}
-	b.allowance.Store(int64(next))
+
+	e.bound.allowance.Store(int64(next))
 	note := time.Duration(next)
-	if f.Alone {
+	if facts.NobodyWaits {
 		note = LeaveAlone
 	}
-	if k.cfg.Note != nil {
-		k.cfg.Note.Save(note)
+	if e.cfg.Note != nil {
+		e.cfg.Note.Save(note)
 	}
-	return b.promised
+	return e.bound.promised
 }
 
-// promiseFixed promises f.Fixed, of which half is left for cleaning up after a kill. The caller holds the bound's lock.
-func (k *Enforcer) promiseFixed(f Facts) allowance {
-	least := k.cfg.Timing.GiveUp
-	k.bound.promise(f.Recorded, least, max(least, f.Fixed))
-	return fixedAllowance(f.Fixed / 2)
+// promiseFixed promises facts.Fixed, of which half is left for cleaning up after a kill. The caller holds bound.mu.
+func (e *Enforcer) promiseFixed(facts Facts) allowance {
+	minimum := e.cfg.Timing.GiveUp
+	e.bound.promise(facts.Recorded, minimum, max(minimum, facts.Fixed))
+	return fixedAllowance(facts.Fixed / 2)
 }
 
-// promiseTimeouts promises the sum of the stop timeouts. It returns by how much the stops must be cut short, because the DC
-// relies on a shorter bound or a timeout was lowered. The caller holds the bound's lock.
-func (k *Enforcer) promiseTimeouts(running []*executor.Active, f Facts) allowance {
-	least := k.cfg.Timing.GiveUp
-	active, all := k.stops(running, f)
-	relied := k.bound.promise(f.Recorded, least+active, least+roundUp(all))
-	deduction := k.allowance().deduction() // as long as the DC may rely on what an earlier run has promised
-	if f.Current {
-		relied = min(relied, f.Recorded)
-		deduction = 0
+// promiseTimeouts promises the sum of the stop timeouts. It returns by how much the stops must be cut short, because
+// the DC relies on a shorter bound or a timeout was lowered. The caller holds bound.mu.
+func (e *Enforcer) promiseTimeouts(running []*executor.Active, facts Facts) allowance {
+	minimum := e.cfg.Timing.GiveUp
+	ofRunning, withOrdered := e.sumStopTimeouts(running, facts)
+	reliedOn := e.bound.promise(facts.Recorded, minimum+ofRunning, minimum+roundUp(withOrdered))
+	var leastDeduction time.Duration
+	if facts.RecordedByThisRun {
+		reliedOn = min(reliedOn, facts.Recorded) // the DC may go by either, until the promise is recorded
+	} else {
+		leastDeduction = e.allowance().deduction() // the DC may still rely on what an earlier run has promised
 	}
-	inTime := min(k.grace(running, f.StopTimeout), forStops(max(0, relied-least)))
-	return allowance(max(deduction, k.grace(running, nil)-inTime))
+	available := min(e.loweredStopTime(running, facts), orderlyPart(max(0, reliedOn-minimum)))
+	return allowance(max(leastDeduction, e.stopTime(running)-available))
 }
 
-// promise switches to the wanted bound, and returns the bound that is promised now. While an earlier promise is not committed
-// yet, it keeps that promise, so that the CIB's next value is known. The exception is when the active resources need more.
-func (b *bound) promise(recorded, active, wanted time.Duration) time.Duration {
-	if recorded == b.promised || active > b.promised {
+// promise switches to the wanted bound if it may, and returns the bound that is promised now. An earlier promise stays
+// until it is recorded, so that the CIB's next value is known. It is replaced sooner only if it is less than what the
+// running resources need.
+func (b *bound) promise(recorded, neededNow, wanted time.Duration) time.Duration {
+	if recorded == b.promised || neededNow > b.promised {
 		b.promised = wanted
 	}
 	return b.promised
 }
 
-// covers reports whether the CIB has at least this bound, and will still have it when the promise is committed.
-func (b *bound) covers(recorded, need time.Duration) bool { return min(recorded, b.promised) >= need }
+// covers reports whether the CIB has at least the needed bound, and will still have it when the promise is recorded.
+func (b *bound) covers(recorded, needed time.Duration) bool {
+	return min(recorded, b.promised) >= needed
+}
 
-// Covers reports whether the bound in the CIB allows for stopping what op may start. If not, GiveUp asks for a longer bound
-// until the given time, by which the order must have been repeated.
-func (k *Enforcer) Covers(op resources.Op, until time.Time, facts func() Facts) bool {
-	if !op.Action.MayActivate() || k.cfg.harmless(op.Agent) {
+// Covers reports whether the bound in the CIB allows for stopping what op may start. If not, GiveUp asks for a longer
+// bound until the given time, by which the order must have been repeated.
+func (e *Enforcer) Covers(op resources.Op, until time.Time, readFacts func() Facts) bool {
+	if !op.Action.MayActivate() || e.cfg.harmless(op.Agent) {
 		return true
 	}
-	b := &k.bound
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	f := facts()
-	if f.Fixed > 0 {
-		return k.ForceAfter() > 0 && b.covers(f.Recorded, f.Fixed)
+	e.bound.mu.Lock()
+	defer e.bound.mu.Unlock()
+	facts := readFacts()
+	if facts.Fixed > 0 {
+		return e.allowance().isFixed() && e.bound.covers(facts.Recorded, facts.Fixed)
 	}
-	if b.ordered == nil {
-		b.ordered = map[string]ordered{}
+	if e.bound.ordered == nil {
+		e.bound.ordered = map[string]orderedStart{}
 	}
-	b.ordered[cmp.Or(op.Instance, op.Resource)] = ordered{op, until}
-	_, all := k.stops(k.exec.Active(), f)
-	return b.covers(f.Recorded, k.cfg.Timing.GiveUp+all)
+	e.bound.ordered[cmp.Or(op.Instance, op.Resource)] = orderedStart{op: op, expires: until}
+	_, withOrdered := e.sumStopTimeouts(e.exec.Active(), facts)
+	return e.bound.covers(facts.Recorded, e.cfg.Timing.GiveUp+withOrdered)
 }
 
-// stops sums the stop timeouts of the resources that are not harmless. active covers those that are active, and all adds those
-// that are ordered to start. The caller holds the bound's lock.
-func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.Duration) {
+// sumStopTimeouts sums the stop timeouts of the running resources that could do harm, without and with those that are
+// ordered to start. It forgets the orders that have expired or were carried out. The caller holds bound.mu.
+func (e *Enforcer) sumStopTimeouts(running []*executor.Active, facts Facts) (ofRunning, withOrdered time.Duration) {
 	now := time.Now()
-	maps.DeleteFunc(k.bound.ordered, func(_ string, o ordered) bool { return now.After(o.until) })
-	for _, a := range running {
-		if !k.cfg.harmless(a.Op.Agent) {
-			active += cmp.Or(f.StopTimeout(a.Op), a.StopTimeout, resources.DefaultTimeout)
-			delete(k.bound.ordered, a.ID)
+	maps.DeleteFunc(e.bound.ordered, func(_ string, start orderedStart) bool { return now.After(start.expires) })
+	for _, active := range running {
+		if !e.cfg.harmless(active.Op.Agent) {
+			ofRunning += cmp.Or(facts.StopTimeout(active.Op), active.StopTimeout, resources.DefaultTimeout)
+			delete(e.bound.ordered, active.ID)
 		}
 	}
-	all = active
-	for _, o := range k.bound.ordered {
-		all += cmp.Or(f.StopTimeout(o.op), resources.DefaultTimeout)
+	withOrdered = ofRunning
+	for _, start := range e.bound.ordered {
+		withOrdered += cmp.Or(facts.StopTimeout(start.op), resources.DefaultTimeout)
 	}
-	return active, all
+	return ofRunning, withOrdered
 }
 
-// grace returns how long the stops of these resources may take before the kill; 0 if all are harmless. It uses the executor's
-// stop timeouts, or the configured ones where those are shorter. It applies even with fencing, because somebody may turn fencing
-// off while this node is cut off.
-func (k *Enforcer) grace(running []*executor.Active, configured func(resources.Op) time.Duration) time.Duration {
+// stopTime returns how long the stops of these resources may take before the kill, by the timeouts in the executor's
+// record; 0 if all are harmless. It applies even with fencing, because somebody may turn fencing off while this node
+// is cut off.
+func (e *Enforcer) stopTime(running []*executor.Active) time.Duration {
+	return e.stopTimeBy(running, func(active *executor.Active) time.Duration { return active.StopTimeout })
+}
+
+// loweredStopTime is like stopTime, but takes the configured timeout of a resource where that is shorter.
+func (e *Enforcer) loweredStopTime(running []*executor.Active, facts Facts) time.Duration {
+	return e.stopTimeBy(running, func(active *executor.Active) time.Duration {
+		configured := cmp.Or(facts.StopTimeout(active.Op), active.StopTimeout)
+		return min(active.StopTimeout, configured)
+	})
+}
+
+func (e *Enforcer) stopTimeBy(running []*executor.Active, timeout func(*executor.Active) time.Duration) time.Duration {
 	var sum time.Duration
-	for _, a := range running {
-		switch {
-		case k.cfg.harmless(a.Op.Agent):
-		case configured == nil:
-			sum += a.StopTimeout
-		default:
-			sum += min(a.StopTimeout, cmp.Or(configured(a.Op), a.StopTimeout))
+	for _, active := range running {
+		if !e.cfg.harmless(active.Op.Agent) {
+			sum += timeout(active)
 		}
 	}
-	return forStops(sum)
+	return orderlyPart(sum)
 }
 
-// forStops returns the part of a bound that orderly stops may use. The rest is for cleaning up after a kill.
-func forStops(bound time.Duration) time.Duration { return bound * 7 / 8 }
+// orderlyPart returns the part of a bound that orderly stops may use. The rest is for cleaning up after a kill.
+func orderlyPart(bound time.Duration) time.Duration { return bound * 7 / 8 }
 
-func (c Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
-
-// roundUp rounds a bound up to one of a few values, because each new value costs a commit that starts wait for.
+// roundUp rounds a bound up to one of a few values, because each new value costs a commit that starts wait for. The
+// step doubles as the bound grows: 5 s becomes 6 s, and 20 s becomes 24 s.
 func roundUp(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0

@@ -7,112 +7,113 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file handles the ride-out: the grace period between the end of the lease and the moment at which no-quorum-policy is due.
-// Only the quick resources, such as virtual IPs, stop during it, because the DC may already move them. The permit must not become
-// valid again before they have stopped (rule R3 in crm/consensus/lease/DESIGN.md).
+// This file handles the ride-out: the grace period between the end of the lease and the moment at which the policy
+// (no-quorum-policy) is due. Only the quick resources, such as virtual IPs, stop during it, because the cluster may
+// already start them elsewhere. For the same reason, the permit must not become valid again before they have stopped
+// (rule R3 in crm/consensus/lease/DESIGN.md).
 
-// lapse is an end of the lease after which the quick resources have not stopped yet. A new grant then only postpones the policy.
-type lapse struct {
-	end   time.Duration // 0 for none
-	quick lease.Primitives
-	// failed says that a stop has failed. The node then takes no grants, so its ride-out runs out.
-	failed bool
-}
-
-// pendingLapse returns the lapse whose stops are due, and begins one if the lease has just ended. The caller holds r.mu.
-func (r *Permit) pendingLapse() lapse {
-	s := r.state()
-	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.StopsAll() && s.deferrable == ""
-	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.quickDone {
-		r.lapse = lapse{end: s.end, quick: s.rideOut.Quick}
-	}
-	return r.lapse
-}
-
-// MustStopQuick reports whether the lease has ended, and the quick resources have not stopped yet.
-func (r *Permit) MustStopQuick() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.pendingLapse().end > 0
-}
-
-// noteQuickStops takes the outcome of the quick resources' stops.
-func (r *Permit) noteQuickStops(err error) {
-	r.mu.Lock()
-	r.lapse.failed = err != nil
-	r.mu.Unlock()
-	r.change(r.endLapse)
-}
-
-// endLapse records that the quick resources have stopped. The caller holds r.mu.
-func (r *Permit) endLapse() {
-	r.quickDone = r.state().end
-	r.lapse = lapse{}
-}
-
-// Spares reports whether an instance may keep running at this moment without a lease.
-func (r *Permit) Spares(instance string) bool {
-	r.mu.Lock()
-	quick := r.pendingLapse().quick
-	s := r.state()
-	r.mu.Unlock()
-	ridesOut := s.rideOut.Span > 0 && r.cfg.Clock() < s.rideOutEnd && !quick.Has(instance)
-	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance) || s.deferrable.Has(instance)
-}
-
-// Request sets the ride-out that the beats ask for, as read from the CIB at the index. It changes nothing without a lease,
-// or if that CIB is older than one that this daemon or an earlier run has read.
-func (r *Permit) Request(rideOut lease.RideOutSpec, index uint64) {
-	r.change(func() {
-		if index >= r.index && !r.expired() && r.lease.Request(rideOut) {
-			r.policyIndex = index
+// Request sets the ride-out that this node asks for, as read from the CIB at the given log index. It changes nothing
+// after the lease has expired, or if a newer CIB has been read before.
+func (p *Permit) Request(rideOut lease.RideOutSpec, index uint64) {
+	p.change(func() {
+		if index < p.newestIndex || p.expired() {
+			return
+		}
+		if changed := p.lease.Request(rideOut); changed {
+			p.policyIndex = index
 		}
 	})
 }
 
 // RideOut returns the length of the ride-out that is in force.
-func (r *Permit) RideOut() time.Duration { return r.snapshot().rideOut.Span }
+func (p *Permit) RideOut() time.Duration { return p.snapshot().rideOut.Span }
 
 // RidesOut reports whether the lease has ended, and the policy is not due yet.
-func (r *Permit) RidesOut() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.expired() && !r.ended()
+func (p *Permit) RidesOut() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.expired() && !p.rideOutOver()
 }
 
-// UntilDue is how long it is until the policy is due: the rest of the lease, and the ride-out.
-func (r *Permit) UntilDue() time.Duration { return max(0, r.snapshot().rideOutEnd-r.cfg.Clock()) }
+// UntilDue returns how long it is until the policy is due: the rest of the lease, and the ride-out.
+func (p *Permit) UntilDue() time.Duration { return max(0, p.snapshot().rideOutEnd-p.cfg.Clock()) }
 
-// Lapses counts how often the permit has come back after its end.
-func (r *Permit) Lapses() uint64 { return r.lapses.Load() }
-
-// Stopping reports whether the node is carrying out its policy, and nothing has failed so far.
-func (r *Permit) Stopping() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.ended() && r.unsettled() && !r.stopFailed.Load()
+// Spares reports whether an instance of a resource may keep running at this moment without a lease.
+func (p *Permit) Spares(instance string) bool {
+	p.mu.Lock()
+	p.beginQuickStopIfDue()
+	quick := p.quickStop.resources
+	s := p.state()
+	p.mu.Unlock()
+	withinRideOut := s.rideOut.Span > 0 && p.cfg.Clock() < s.rideOutEnd
+	// Enforcer.Force has a deadline to keep, so it does not wait for the ride-out.
+	ridesOut := withinRideOut && !quick.Has(instance) && p.forcing.Load() == 0
+	return ridesOut || s.spared.Has(instance) || s.deferrable.Has(instance)
 }
 
-// StopFailed reports whether the enforcer's last attempt to carry out the policy has failed.
-func (r *Permit) StopFailed() bool { return r.stopFailed.Load() }
+// quickStop is the duty to stop the quick resources after a lease has expired. The zero value means that there is none.
+type quickStop struct {
+	leaseEnd  time.Duration // when that lease expired
+	resources lease.Primitives
+	failed    bool // the last attempt to stop them has failed
+}
 
-// stopQuick stops the quick resources, until the policy is due at the latest. It returns when to call it again.
-func (k *Enforcer) stopQuick(ctx context.Context) time.Duration {
-	if !k.permit.MustStopQuick() {
-		return min(pollInterval, k.permit.UntilDue())
+func (q quickStop) pending() bool { return q.leaseEnd > 0 }
+
+// beginQuickStopIfDue makes the quick stop pending if the lease has just expired. The caller holds p.mu.
+func (p *Permit) beginQuickStopIfDue() {
+	if p.quickStop.pending() || !p.expired() {
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, k.permit.UntilDue())
+	s := p.state()
+	hasQuickResources := s.rideOut.Span > 0 && s.rideOut.Quick != ""
+	policyStopsThem := s.policy.StopsAll() && s.deferrable == ""
+	alreadyStopped := s.end == p.quickStoppedFor
+	if hasQuickResources && policyStopsThem && !alreadyStopped {
+		p.quickStop = quickStop{leaseEnd: s.end, resources: s.rideOut.Quick}
+	}
+}
+
+// MustStopQuick reports whether the lease has ended, and the quick resources have not stopped yet.
+func (p *Permit) MustStopQuick() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.beginQuickStopIfDue()
+	return p.quickStop.pending()
+}
+
+// stopQuick tries to stop the quick resources, until the policy is due at the latest. It returns how soon to call it
+// again.
+func (e *Enforcer) stopQuick(ctx context.Context) time.Duration {
+	if !e.permit.MustStopQuick() {
+		return min(pollInterval, e.permit.UntilDue())
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.permit.UntilDue())
 	defer cancel()
 	var err error
-	if !k.exec.Loaded(ctx) || len(k.exec.Unspared()) > 0 {
-		err = k.exec.StopUnspared(ctx, LeaseEnded)
+	if e.mayHaveToStop(ctx) {
+		err = e.exec.StopUnspared(ctx, LeaseEnded) // Spares protects all but the quick resources
 	}
 	if ctx.Err() != nil {
 		return 0
 	}
-	k.permit.noteQuickStops(err)
+	e.permit.noteQuickStopResult(err)
 	if err != nil {
-		return min(policyRetry, k.permit.UntilDue())
+		return min(policyRetry, e.permit.UntilDue())
 	}
 	return 0
+}
+
+// noteQuickStopResult takes the outcome of an attempt to stop the quick resources.
+func (p *Permit) noteQuickStopResult(err error) {
+	p.mu.Lock()
+	p.quickStop.failed = err != nil
+	p.mu.Unlock()
+	p.change(p.finishQuickStop) // after a failure, change does nothing, so the stop stays pending
+}
+
+// finishQuickStop records that the quick resources have stopped. The caller holds p.mu.
+func (p *Permit) finishQuickStop() {
+	p.quickStoppedFor = p.state().end
+	p.quickStop = quickStop{}
 }
