@@ -31,6 +31,8 @@ var pairMutants = []mutant{
 		edits: []edit{{"crm/control/pair/actions.go", "f.Fencing && f.Armed", "f.Fencing"}}},
 	{name: "P2 a disarmed machine accepts proof", test: inOrder + "/departures_and_a_crash", long: true,
 		edits: []edit{{"crm/control/pair/facts.go", "f.Armed && fencedOrResigned", "fencedOrResigned"}}},
+	{name: "P3 proof outlasts a boot", test: "crm/control/pair.TestLaterBootVoidsProof",
+		edits: []edit{{"crm/control/pair/machine.go", "o.PeerBoot <= o.Proof.Boot", "true"}}},
 	{name: "P3 proof outlasts a boot in the model", test: inOrder + "/devices",
 		edits: []edit{{"crm/control/pair/explore_test.go", "me.last.boot <= me.known", "true"}}},
 	{name: "P5 it resigns while armed", test: inOrder + "/everything", long: true, edits: []edit{

@@ -94,6 +94,16 @@ func TestWhoMustNotFence(t *testing.T) {
 	}
 }
 
+func TestLaterBootVoidsProof(t *testing.T) {
+	for peerBoot, wantValid := range map[uint64]bool{1: true, 2: false} {
+		fenced := func(o *Observation) { o.Proof, o.PeerBoot = Proof{From: Device, Boot: 1}, peerBoot }
+		valid := after(eitherName[0], fenced, func(d Decision) bool { return d.State == Proven }) != never
+		if valid != wantValid {
+			t.Errorf("the peer is in boot %d; proof for boot 1 counts: %v", peerBoot, valid)
+		}
+	}
+}
+
 func TestDirtyMachineKeepsItsVote(t *testing.T) {
 	for dirty, want := range map[bool]State{false: Resigning, true: Together} {
 		if got := Together.After(Facts{VoteRole: Voter, Armed: true, Contact: InTouch, PeerState: Together, ShuttingDown: true, Dirty: dirty}); got != want {
