@@ -34,7 +34,7 @@ type mutant struct {
 	name  string
 	edits []edit
 	test  string // such as "crm/node.TestName" or "crm/node.TestName/sub_test"
-	shows string // if set, the test's output must contain this text
+	shows string // if set, the test's output must contain this text, which it gets in SYSTOLE_MUTANT_SHOWS
 	long  bool   // the test needs SYSTOLE_LONG
 	tries int    // how often the test may run, if it notices the mutant only by chance; 0 is once
 }
@@ -140,8 +140,9 @@ func (m mutant) mustBeNoticed(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-failfast", "-timeout=1h",
 		fmt.Sprint("-count=", max(m.tries, 1)), "-overlay="+m.writeOverlay(t), "-run="+onlyThatTest, "./"+pkg)
 	cmd.Dir = root
+	cmd.Env = append(cmd.Environ(), "SYSTOLE_MUTANT_SHOWS="+m.shows)
 	if m.long {
-		cmd.Env = append(cmd.Environ(), "SYSTOLE_LONG=1")
+		cmd.Env = append(cmd.Env, "SYSTOLE_LONG=1")
 	}
 	out, err := cmd.CombinedOutput()
 	// The test runner would take the mark of a broken guarantee for a real one.

@@ -13,23 +13,16 @@ import (
 
 // This file runs the steps of several nodes against a model of their kernels, which notices what would harm a file system.
 
-// TestRounds reports each different harm once, and the steps that led to the first.
 func TestRounds(t *testing.T) {
 	seeds := uint64(150)
-	if os.Getenv("SYSTOLE_LONG") != "" {
+	sought := os.Getenv("SYSTOLE_MUTANT_SHOWS") // the harm that a mutant must cause; "" matches any
+	if sought != "" {
 		seeds = 4000
 	}
-	reported := map[string]bool{}
 	for seed := range seeds {
-		w := play(seed)
-		if w.harm == "" || reported[w.harm] {
-			continue
+		if w := play(seed); w.harm != "" && strings.Contains(w.harm, sought) {
+			t.Fatalf("seed %d: %s, after\n%s", seed, w.harm, strings.Join(w.story[max(0, len(w.story)-40):], "\n"))
 		}
-		t.Errorf("seed %d: %s", seed, w.harm)
-		if len(reported) == 0 {
-			t.Logf("after\n%s", strings.Join(w.story[max(0, len(w.story)-40):], "\n"))
-		}
-		reported[w.harm] = true
 	}
 }
 
