@@ -8,7 +8,9 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// This file carries the requests that the alerts of two nodes send each other; see crm/service/alerts/DESIGN.md.
+// This file carries the two requests that the alerts of different nodes send each other (crm/service/alerts/DESIGN.md).
+// Nodes exchange their ledgers, which say what has been delivered, so that no alert is sent twice. And a node that
+// cannot deliver a message asks another to relay it.
 
 const (
 	pathAlertLedger = "/rpc/alert-ledger"
@@ -41,6 +43,7 @@ func (p alertPeers) Relay(ctx context.Context, node string, m alerts.Message) (a
 	return a, err
 }
 
+// routeAlerts adds the handlers that answer Exchange and Relay.
 func (n *Node) routeAlerts(mux *http.ServeMux) {
 	if n.alerts == nil {
 		return

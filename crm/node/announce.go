@@ -15,14 +15,23 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// This file is the loop of the problem monitor: it finds problems twice a second, and announces those that are new or
-// resolved as alerts and events. Each node announces its own; the DC also those that follow from the CIB.
+// This file is the loop of the problem monitor. Twice a second it finds the problems (problems.go), and announces those
+// that are new or resolved: it records them in the cluster's history of events, and hands them to the alerts. The book
+// ([problem.Book]) remembers which problems this node has announced and must still announce the end of.
+//
+// Each problem has one node that announces it:
+//
+//   - A problem that only one node sees, such as a full disk, is announced by that node. SeenBy names it.
+//   - A problem that follows from the CIB (the cluster's configuration and status), such as a stopped service, is
+//     announced by the DC, the elected coordinator. Its SeenBy is empty.
+//
+// When the responsibility moves, the new node adopts the open problems, so that each has one beginning and one end.
 
 const (
 	// announceEvery is the interval of the loop. A round in which nothing has changed costs next to nothing.
 	announceEvery = 500 * time.Millisecond
-	// reevaluateEvery is how often the DC evaluates an unchanged CIB again, because rules and failure-timeout depend on the
-	// time. While a start or recovery is under way, reevaluateBusyEvery applies.
+	// reevaluateEvery is how often the DC evaluates an unchanged CIB again, because rules and failure-timeout depend on
+	// the time. While a start or recovery is under way, reevaluateBusyEvery applies.
 	reevaluateEvery     = 30 * time.Second
 	reevaluateBusyEvery = 3 * time.Second
 	// After an evaluation the monitor rests restFactor times as long as that took, but longestRest at most.
@@ -36,204 +45,247 @@ type responsibility uint8
 const (
 	following responsibility = iota // not the DC: no further problems
 	leading                         // the DC: all problems that follow from the CIB
-	cutOff                          // without quorum, or waiting for the peer of a pair: that fact, and the outages on this node
+	cutOff                          // without quorum or the peer of a two-node cluster: that fact, and its own outages
 )
 
-func (l *problemMonitor) responsibility() responsibility {
-	switch {
-	case l.mode().Waits, !l.overview.local.hasQuorum():
+func (m *problemMonitor) responsibility() responsibility {
+	if m.mode().Waits || !m.overview.local.hasQuorum() {
 		return cutOff
-	case l.store.DC().Active:
+	}
+	if m.store.DC().Active {
 		return leading
 	}
 	return following
 }
 
-// cachedEvaluation is the cached result of one evaluation, with the inputs that it depends on.
-type cachedEvaluation struct {
-	evaluation
-	of    *cib.CIB
-	plan  *controller.Snapshot
-	alive []string // the lost nodes that answered
-	at    time.Time
-	took  time.Duration
+// monitorState is what the loop keeps from one round to the next.
+type monitorState struct {
+	role      responsibility
+	absent    []string // the offline nodes, if this node is the DC
+	evaluated cachedEvaluation
+	outages   lastOutages
+
+	slowness   []problem.Problem // of this machine; too costly to find in each round
+	slownessAt time.Time
 }
 
 // run announces problems until ctx is done.
-func (l *problemMonitor) run(ctx context.Context) {
-	journalGrown := l.adoptFromEarlierRun()
-	l.history.retellEnds()
-	var last, timing cachedEvaluation
-	var absent []string
-	down := lastOutages{}
-	for role := following; wake.Next(ctx, announceEvery); {
+func (m *problemMonitor) run(ctx context.Context) {
+	journalGrown := m.adoptFromEarlierRun()
+	m.history.requeueEnds()
+	state := &monitorState{role: following, outages: lastOutages{}}
+	for wake.Next(ctx, announceEvery) {
 		select {
 		case <-journalGrown:
-			journalGrown = l.adoptFromEarlierRun()
+			journalGrown = m.adoptFromEarlierRun()
 		default:
 		}
-		l.overview.liveness.poll(ctx, l.lost())
-		if l.overview.permit.RidesOut() || l.mode().RidingOut { // raise no alert for a loss of contact that may still end in time
-			continue
+		m.overview.liveness.poll(ctx, m.lostNodes())
+		if contactMayReturn := m.overview.permit.RidesOut() || m.mode().RidingOut; contactMayReturn {
+			continue // raise no alert during the grace period after a loss of contact
 		}
-		if now := l.responsibility(); now != role {
-			l.changeResponsibility(role, now)
-			role, last = now, cachedEvaluation{}
-		}
-		if now := l.absent(role); !slices.Equal(now, absent) {
-			absent = now
-			l.adoptAbsentProblems(absent)
-		}
-		l.noteQuorum(ctx)
-		l.noteServing(ctx)
-		l.noteClock(ctx)
-		last = l.evaluate(role, last)
-		if time.Since(timing.at) >= reevaluateEvery {
-			timing.found = l.tooSlow()
-			timing.at = time.Now()
-		}
-		found := slices.Concat(l.withServices(l.localProblems()), timing.found, last.found)
-		unanswered := l.notYetServing(ctx, down, found)
-		l.mu.Lock()
-		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
-		leftToDC := func(p problem.Problem) bool { return followsFromCIB(p) && role != leading }
-		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), leftToDC), time.Now())
-		situation := alerts.Situation{At: time.Now(), Announced: l.book.Announced(), Changed: changes, Found: l.book.Open()}
-		l.mu.Unlock()
-		l.notifier.Announce(l.withContext(situation, role, absent, found))
-		l.history.announce(ctx, changes, role != cutOff)
+		m.updateResponsibility(state)
+		m.announce(ctx, state, m.collect(ctx, state))
 	}
 }
 
-// withContext adds to a situation what the alerts need beside the book. found includes problems that other nodes announce.
-func (l *problemMonitor) withContext(s alerts.Situation, role responsibility, absent []string, found []problem.Problem) alerts.Situation {
-	s.Absent = absent
-	if role != cutOff {
-		s.DC = l.store.DC().Leader
+// lostNodes returns the nodes that an administrator might be asked to confirm as off.
+func (m *problemMonitor) lostNodes() (nodes []string) {
+	if mode := m.mode(); mode.Waits {
+		return []string{mode.Report.Peer}
 	}
-	s.Responsible = func(p problem.Problem) bool {
-		switch {
-		case p.SeenBy == l.name:
-			return true
-		case role != leading:
-			return false
-		case followsFromCIB(p), !slices.Contains(command.NodeNames(l.cib()), p.SeenBy): // a removed node never ends its problems
-			return true
-		}
-		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)
-	}
-	s.History = func() []problem.Problem {
-		l.history.events.CatchUp()
-		return l.withServices(l.history.events.OpenProblems())
-	}
-	s.Shown = func() []problem.Problem { return l.withAnnounced(found) }
-	return s
-}
-
-// lost returns the nodes that an administrator might be asked to confirm as off.
-func (l *problemMonitor) lost() (nodes []string) {
-	if r := l.mode(); r.Waits {
-		return []string{r.Report.Peer}
-	}
-	for r := range command.Records(l.cib()) {
-		if !r.Online && !r.Gone() && r.Name != l.name {
-			nodes = append(nodes, r.Name)
+	for record := range command.Records(m.cib()) {
+		if !record.Online && !record.Gone() && record.Name != m.name {
+			nodes = append(nodes, record.Name)
 		}
 	}
 	return nodes
+}
+
+// collect returns the problems that are present now, including some that another node announces.
+func (m *problemMonitor) collect(ctx context.Context, state *monitorState) []problem.Problem {
+	m.noteQuorum(ctx)
+	m.noteServing(ctx)
+	m.noteClock(ctx)
+	state.evaluated = m.evaluate(state.role, state.evaluated)
+	if time.Since(state.slownessAt) >= reevaluateEvery {
+		state.slowness = m.tooSlow()
+		state.slownessAt = time.Now()
+	}
+	return slices.Concat(m.withServices(m.localProblems()), state.slowness, state.evaluated.found)
+}
+
+// announce enters the problems into the book, and passes what has changed to the alerts and the history.
+func (m *problemMonitor) announce(ctx context.Context, state *monitorState, found []problem.Problem) {
+	notYetServing := m.notYetServing(ctx, state.outages, found)
+	isLeftToDC := func(p problem.Problem) bool { return followsFromCIB(p) && state.role != leading }
+	own := slices.DeleteFunc(slices.Clone(found), isLeftToDC)
+
+	m.mu.Lock()
+	m.book.Prolong(slices.Concat(found, notYetServing), time.Now()) // an outage lasts until clients are served again
+	changes := m.book.Step(own, time.Now())
+	situation := alerts.Situation{At: time.Now(), Announced: m.book.Announced(), Changed: changes, Found: m.book.Open()}
+	m.mu.Unlock()
+
+	hasQuorum := state.role != cutOff
+	role, absent := state.role, state.absent // copies, because the alerts may call these functions later
+	situation.Absent = absent
+	if hasQuorum {
+		situation.DC = m.store.DC().Leader
+	}
+	situation.Responsible = func(p problem.Problem) bool { return m.announcesEndOf(p, role, absent) }
+	situation.History = func() []problem.Problem {
+		m.history.events.CatchUp()
+		return m.withServices(m.history.events.OpenProblems())
+	}
+	situation.Shown = func() []problem.Problem { return m.withAnnounced(found) }
+	m.notifier.Announce(situation)
+	m.history.announce(ctx, changes, hasQuorum)
+}
+
+// announcesEndOf reports whether it is for this node to announce the end of a problem.
+func (m *problemMonitor) announcesEndOf(p problem.Problem, role responsibility, absent []string) bool {
+	if p.SeenBy == m.name {
+		return true
+	}
+	if role != leading {
+		return false
+	}
+	if followsFromCIB(p) {
+		return true
+	}
+	seenByRemovedNode := !slices.Contains(command.NodeNames(m.cib()), p.SeenBy) // which never ends its problems
+	return seenByRemovedNode || isOutageOn(absent, p)
 }
 
 func followsFromCIB(p problem.Problem) bool { return p.SeenBy == "" }
 
-// changeResponsibility takes over the open problems in the CIB when this node becomes DC, and drops them when it stops being DC.
-func (l *problemMonitor) changeResponsibility(from, to responsibility) {
-	switch {
-	case to == leading:
-		l.takeOver(followsFromCIB)
-	case from == leading:
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.book.Forget(followsFromCIB)
+// isOutageOn reports whether p is a critical problem that one of the nodes has seen.
+func isOutageOn(nodes []string, p problem.Problem) bool {
+	return p.Severity == problem.Critical && slices.Contains(nodes, p.SeenBy)
+}
+
+// updateResponsibility adopts the problems for which this node has become responsible, and drops those for which it no
+// longer is. The DC also announces the end of the outages on offline nodes, because those nodes cannot.
+func (m *problemMonitor) updateResponsibility(state *monitorState) {
+	if role := m.responsibility(); role != state.role {
+		if role == leading {
+			m.adopt(followsFromCIB)
+		} else if state.role == leading {
+			m.drop(followsFromCIB)
+		}
+		state.role, state.evaluated = role, cachedEvaluation{}
+	}
+	if absent := m.absentNodes(state.role); !slices.Equal(absent, state.absent) {
+		state.absent = absent
+		m.drop(func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != m.name })
+		m.adopt(func(p problem.Problem) bool { return isOutageOn(absent, p) })
 	}
 }
 
-// adoptFromEarlierRun adopts the open problems that an earlier run of the daemon has announced. After a power cut or with a full disk,
-// the journal gets those only later, so call it again when the returned channel is closed.
-func (l *problemMonitor) adoptFromEarlierRun() <-chan struct{} {
-	_, grown := l.history.events.List(api.EventQuery{Last: 1}, nil)
-	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name && !l.history.handled[p.ID()] })
-	return grown
-}
-
-// absent returns the offline nodes, if this one is DC. It announces the end of their outages, because they cannot.
-func (l *problemMonitor) absent(role responsibility) (nodes []string) {
-	for r := range command.Records(l.cib()) {
-		if role == leading && !r.Online && r.Name != l.name {
-			nodes = append(nodes, r.Name)
+// absentNodes returns the offline nodes, if this one is the DC.
+func (m *problemMonitor) absentNodes(role responsibility) (nodes []string) {
+	for record := range command.Records(m.cib()) {
+		if role == leading && !record.Online && record.Name != m.name {
+			nodes = append(nodes, record.Name)
 		}
 	}
 	return nodes
 }
 
-// adoptAbsentProblems takes over the critical problems that the absent nodes have announced, and drops those of nodes that are back.
-func (l *problemMonitor) adoptAbsentProblems(absent []string) {
-	l.mu.Lock()
-	l.book.Forget(func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != l.name })
-	l.mu.Unlock()
-	l.takeOver(func(p problem.Problem) bool {
-		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)
-	})
+// adoptFromEarlierRun adopts the open problems that an earlier run of the daemon has announced. After a power cut or
+// with a full disk, this node's journal of events gets those only later. So call it again when the channel is closed.
+func (m *problemMonitor) adoptFromEarlierRun() (journalGrown <-chan struct{}) {
+	_, journalGrown = m.history.events.List(api.EventQuery{Last: 1}, nil) // only for the channel
+	m.adopt(func(p problem.Problem) bool { return p.SeenBy == m.name && !m.history.handled[p.ID()] })
+	return journalGrown
 }
 
-// takeOver adopts the open problems in the history for which mine is true, so that each keeps its beginning and gets its end.
-// It says nothing about alerts, which have their own record of what was delivered.
-func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
-	open := l.withServices(l.history.takeOver(mine))
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.book.Adopt(open)
+// adopt enters the selected open problems of the history into the book. It sends no alerts, because those have their
+// own record of what was delivered.
+func (m *problemMonitor) adopt(selected func(problem.Problem) bool) {
+	open := m.withServices(m.history.adopt(selected))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.book.Adopt(open)
 }
 
-// noteQuorum records whether there is quorum. If no DC is recording which nodes are silent, it also probes the nodes itself.
-func (l *problemMonitor) noteQuorum(ctx context.Context) {
+// drop removes the selected problems from the book, without announcing their end.
+func (m *problemMonitor) drop(selected func(problem.Problem) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.book.Forget(selected)
+}
+
+// noteQuorum records whether there is quorum. If no DC records which nodes are silent, it also probes them itself.
+func (m *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
-	quorate := l.overview.local.hasQuorum()
-	switch {
-	case !quorate || l.overview.local.pairWithoutDC() != nil:
-		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
-	case l.store.DC().Apart:
-		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
+	hasQuorum := m.overview.local.hasQuorum()
+	if !hasQuorum || m.overview.local.pairWithoutDC() != nil {
+		silent = m.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
+	} else if m.store.DC().Apart { // a machine that has lost its peer is DC only for itself, and watches no other node
+		silent = m.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.silent, l.hadQuorum = silent, l.hadQuorum || quorate
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.silent = silent
+	m.hadQuorum = m.hadQuorum || hasQuorum
 }
 
-// evaluate finds the problems in the CIB. It returns last if that is still valid.
-func (l *problemMonitor) evaluate(role responsibility, last cachedEvaluation) cachedEvaluation {
-	l.mu.Lock()
-	idle := role == following && !l.book.AwaitsRepair()
-	l.mu.Unlock()
-	if idle {
+// cachedEvaluation is the result of one evaluation of the CIB, with the inputs that it depends on.
+type cachedEvaluation struct {
+	evaluation
+	began time.Time
+	took  time.Duration
+
+	source     *cib.CIB
+	controller *controller.Snapshot
+	answering  []string // the lost nodes that answered
+}
+
+// evaluate finds the problems that follow from the CIB. That is costly, so it returns last if it can.
+func (m *problemMonitor) evaluate(role responsibility, last cachedEvaluation) cachedEvaluation {
+	// A follower needs them only to see when an outage that it has announced is over.
+	m.mu.Lock()
+	needsNone := role == following && !m.book.AwaitsRepair()
+	m.mu.Unlock()
+	if needsNone {
 		return cachedEvaluation{}
 	}
-	s := l.store.Snapshot()
-	v, age := cachedEvaluation{of: s.CIB, plan: l.overview.controllerState.Load(), at: time.Now()}, time.Since(last.at)
-	v.alive = l.overview.liveness.answering()
-	validFor := reevaluateEvery
-	if last.outdated {
-		validFor = forecastEvery
+	snap := m.store.Snapshot()
+	next := cachedEvaluation{
+		source:     snap.CIB,
+		controller: m.overview.controllerState.Load(),
+		answering:  m.overview.liveness.answering(),
+		began:      time.Now(),
 	}
-	if slices.ContainsFunc(last.found, func(p problem.Problem) bool {
-		return p.ComingUp() || p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
-	}) {
-		validFor = reevaluateBusyEvery
-	}
-	unchanged := role != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < validFor
-	if unchanged || age < min(restFactor*last.took, longestRest) {
+	age := time.Since(last.began)
+	// A node that is cut off gets no new CIB, although what runs on it changes.
+	isValid := role != cutOff && next.hasInputsOf(last) && age < last.validFor()
+	isResting := age < min(restFactor*last.took, longestRest)
+	if isValid || isResting {
 		return last
 	}
-	v.evaluation = l.findProblems(l.overview.local.shownCIB(s), forecastEvery)
-	v.took = time.Since(v.at)
-	return v
+	next.evaluation = m.findProblems(m.overview.local.shownCIB(snap), forecastEvery)
+	next.took = time.Since(next.began)
+	return next
+}
+
+func (e cachedEvaluation) hasInputsOf(other cachedEvaluation) bool {
+	return e.source == other.source && e.controller == other.controller && slices.Equal(e.answering, other.answering)
+}
+
+// validFor returns how long the evaluation may be used while its inputs stay the same.
+func (e cachedEvaluation) validFor() time.Duration {
+	isUnderWay := func(p problem.Problem) bool {
+		isBeingRecovered := p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
+		return p.ComingUp() || isBeingRecovered
+	}
+	if slices.ContainsFunc(e.found, isUnderWay) {
+		return reevaluateBusyEvery
+	}
+	if e.outdated { // it has the failover forecast of an earlier CIB
+		return forecastEvery
+	}
+	return reevaluateEvery
 }

@@ -58,10 +58,10 @@ func TestNodeThatHearsItsDCBeatsToItAlone(t *testing.T) {
 		c.allIn()
 		h, dc := c.nodes["b"].heartbeater, c.dc()
 		h.update(func() {
-			h.contact = 0 // no grant has come for long
+			h.dcHeardAt = 0 // no grant has come for long
 			sent := h.answers(dc.addr(), lease.Renew{Leader: dc.Store().ID(), Term: dc.Store().DC().Term, Sent: dc.cfg.Clock(), Lease: h.timing.DCLease})
-			if len(sent) != 2 || !h.answered() {
-				t.Errorf("sent %+v, want a promise with a beat; the next beat goes to all: %t", sent, !h.answered())
+			if len(sent) != 2 || !h.dcHeardLately() {
+				t.Errorf("sent %+v, want a promise with a beat; the next beat goes to all: %t", sent, !h.dcHeardLately())
 			}
 		})
 	})

@@ -20,8 +20,17 @@ import (
 	"systole/crm/service/rpc"
 )
 
-// attributes reads and writes transient node attributes. Private values, and dampened ones whose write is delayed, are not in the
-// CIB. The node that the attribute belongs to keeps them. The other nodes ask that owner, so all see the same values.
+// This file reads and writes transient node attributes: named values about a node that last until it reboots, and that
+// rules in the configuration can read. Most are in the CIB, the replicated document with the cluster's configuration
+// and status. Two kinds are not:
+//
+//	private    never written to the CIB
+//	dampened   written only after a delay, so that a value that flaps causes no failover
+//
+// Those are kept in the memory of the attribute's owner, the node that it is about. The other nodes ask the owner, so
+// that all see the same values.
+
+// attributes implements the part of apiserver.Backend that deals with transient node attributes.
 type attributes struct {
 	name   string
 	timing lease.Timing
@@ -31,89 +40,77 @@ type attributes struct {
 	mode   func() pair.Mode
 
 	gateway *gateway
+	due     chan struct{} // wakes run: a dampened value may have to be written earlier
 
 	mu    sync.Mutex
-	table attrs.Table
-	due   chan struct{} // wakes run: an attribute may have to be written earlier
-}
-
-// UpdateAttr implements apiserver.Backend.
-func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
-	u.Node = cmp.Or(u.Node, a.name)
-	if u.Node != a.name && !slices.Contains(command.NodeNames(a.cib()), u.Node) { // at boot the CIB may not have this node yet
-		return &api.Error{Code: api.CodeNoSuch, Message: "node " + u.Node + " is not in this cluster"}
-	}
-	if err := a.refuseAttribute(u); err != nil {
-		return err
-	}
-	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private, User: api.PeerFrom(ctx).User}
-	if u.Dampen != nil {
-		d := u.Dampen.Duration()
-		in.Dampen = &d
-	}
-	current, has := a.committedAttrs(ctx, u.Node, u.Name)[attrs.Key{Node: u.Node, Name: u.Name}]
-	request := attrRequest{in, current, has}
-	var out attrOutcome
-	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(in.User), request, &out) {
-		out = a.apply(request)
-	}
-	switch {
-	case out.Invalid != "":
-		return &api.Error{Code: api.CodeUsage, Message: out.Invalid}
-	case out.Commit == nil:
-		return nil
-	}
-	p, err := a.gateway.write(ctx, a.attrEntry(ctx, *out.Commit))
-	if err != nil {
-		return err
-	}
-	return asAPIError(p.Reply.Err())
+	table attrs.Table // the private and the dampened values
 }
 
 const (
 	pathAttribute  = "/rpc/attribute"  // ?user=NAME and attrRequest, answered with attrOutcome
-	pathAttributes = "/rpc/attributes" // answered with what is not in the CIB
+	pathAttributes = "/rpc/attributes" // answered with the values that are not in the CIB
 )
 
-// attrRequest is an update, with the value that the asking node has read in the CIB. Has is false if there is none.
+// attrRequest asks the owner to decide on an update.
 type attrRequest struct {
-	Update  attrs.Update
-	Current string
-	Has     bool
+	Update     attrs.Update
+	Current    string // the value that the asking node has read in the CIB
+	HasCurrent bool   `json:"Has"` // false if the CIB has none
 }
 
-// attrOutcome is the owner's answer: an error text, or a change for the asking node to commit under the name of its user.
+// attrOutcome is the owner's answer. It is empty if the owner keeps the value, or there is nothing to do.
 type attrOutcome struct {
-	Commit  *attrs.Change
-	Invalid string
+	Commit  *attrs.Change // a change that the asking node must commit, in the name of its user
+	Invalid string        // the text of an error
 }
 
-// apply passes an update to this node's table.
-func (a *attributes) apply(w attrRequest) attrOutcome {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	change, commit, err := a.table.Apply(w.Update, w.Current, w.Has, time.Now())
-	switch {
-	case err != nil:
-		return attrOutcome{Invalid: err.Error()}
-	case commit:
-		return attrOutcome{Commit: &change}
+// UpdateAttr sets or deletes an attribute. The owner decides whether the change goes into the CIB now.
+func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
+	u.Node = cmp.Or(u.Node, a.name)
+	// At boot the CIB may not have this node yet.
+	isMember := u.Node == a.name || slices.Contains(command.NodeNames(a.cib()), u.Node)
+	if !isMember {
+		return apiErrorf(api.CodeNoSuch, "node %s is not in this cluster", u.Node)
 	}
-	wake.Nudge(a.due)
-	return attrOutcome{}
+	if err := a.refuseAttribute(u); err != nil {
+		return err
+	}
+	request := a.requestFor(ctx, u)
+	var outcome attrOutcome
+	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(request.Update.User), request, &outcome) {
+		outcome = a.apply(request)
+	}
+	if outcome.Invalid != "" {
+		return &api.Error{Code: api.CodeUsage, Message: outcome.Invalid}
+	}
+	if outcome.Commit == nil {
+		return nil
+	}
+	result, err := a.gateway.write(ctx, a.attrEntry(ctx, *outcome.Commit))
+	if err != nil {
+		return err
+	}
+	return asAPIError(result.Reply.Err())
 }
 
-// notInCIB returns the private and the waiting values that are kept here.
-func (a *attributes) notInCIB() []attrs.Change {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.table.All()
+func (a *attributes) requestFor(ctx context.Context, u api.AttrUpdate) attrRequest {
+	key := attrs.Key{Node: u.Node, Name: u.Name}
+	update := attrs.Update{
+		Key: key, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private,
+		User: api.PeerFrom(ctx).User,
+	}
+	if u.Dampen != nil {
+		update.Dampen = new(u.Dampen.Duration())
+	}
+	current, hasCurrent := a.committedAttrs(ctx, u.Node, u.Name)[key]
+	return attrRequest{Update: update, Current: current, HasCurrent: hasCurrent}
 }
 
 // askOwner sends a request to the node that owns an attribute. It returns false if the owner is this node, is offline,
 // or does not answer within detect-within. The caller then uses this node's own table.
-func (a *attributes) askOwner(ctx context.Context, node, path string, in, out any) bool {
-	if node == a.name || !command.RecordOf(a.cib(), node).Online || !slices.Contains(a.gateway.members(), node) {
+func (a *attributes) askOwner(ctx context.Context, node, path string, in, out any) (answered bool) {
+	canBeAsked := node != a.name && command.RecordOf(a.cib(), node).Online && slices.Contains(a.gateway.members(), node)
+	if !canBeAsked {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timing.DetectWithin)
@@ -121,10 +118,139 @@ func (a *attributes) askOwner(ctx context.Context, node, path string, in, out an
 	return a.gateway.rpc.call(ctx, node, path, in, out) == nil
 }
 
-// uncommittedElsewhere asks one other node, or all, for their private and waiting values.
-func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []attrs.Change {
-	if api.PeerFrom(ctx).Node != "" {
-		return nil // the request was forwarded by another node, which asks the owners itself
+// apply passes an update to this node's table.
+func (a *attributes) apply(r attrRequest) attrOutcome {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change, commitNow, err := a.table.Apply(r.Update, r.Current, r.HasCurrent, time.Now())
+	if err != nil {
+		return attrOutcome{Invalid: err.Error()}
+	}
+	if commitNow {
+		return attrOutcome{Commit: &change}
+	}
+	wake.Nudge(a.due)
+	return attrOutcome{}
+}
+
+// attrEntry makes the log entry for a changed attribute, in the name of the user in ctx if there is one.
+func (a *attributes) attrEntry(ctx context.Context, c attrs.Change) command.Entry {
+	change := command.AttrChange{Name: c.Name, Set: c.Set, Delete: c.Value == nil}
+	if c.Value != nil {
+		change.Value = *c.Value
+	}
+	entry := a.gateway.entry(command.KindAttrs)
+	if api.PeerFrom(ctx).User != "" {
+		entry = a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
+	}
+	entry.Attrs = &command.Attrs{Node: c.Node, Changes: []command.AttrChange{change}}
+	if c.Name == "terminate" { // this requests a fencing: remember the user for the fencing's event
+		by := command.AttrChange{Name: command.AttrTerminateBy, Value: entry.User, Delete: change.Delete}
+		entry.Attrs.Changes = append(entry.Attrs.Changes, by)
+	}
+	return entry
+}
+
+// run commits dampened values when their delay is over, until ctx is done.
+func (a *attributes) run(ctx context.Context) {
+	for {
+		a.mu.Lock()
+		due := a.table.Due(time.Now())
+		nextDue := a.table.Next()
+		a.mu.Unlock()
+		for _, change := range due {
+			a.commitDampened(ctx, change)
+		}
+		if len(due) > 0 {
+			continue // more may have become due meanwhile
+		}
+		var timer <-chan time.Time // never fires if no value waits
+		if !nextDue.IsZero() {
+			timer = time.After(time.Until(nextDue))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer:
+		case <-a.due:
+		}
+	}
+}
+
+// commitDampened repeats the write until it succeeds, because writing a value twice does no harm.
+func (a *attributes) commitDampened(ctx context.Context, change attrs.Change) {
+	entry := a.attrEntry(api.WithPeer(ctx, api.Peer{User: change.User}), change)
+	if _, err := a.gateway.proposeUntilDone(ctx, entry); err != nil && ctx.Err() == nil {
+		a.log.Warn("an attribute could not be written", "node", change.Node, "attribute", change.Name, "err", err)
+	}
+}
+
+// Attrs lists attributes; an empty node or name selects all. A dampened value hides the old one in the CIB.
+func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, error) {
+	values := a.committedAttrs(ctx, node, name)
+	for _, change := range append(a.notInCIB(), a.notInCIBElsewhere(ctx, node)...) {
+		if change.Value == nil {
+			delete(values, change.Key)
+		} else {
+			values[change.Key] = *change.Value
+		}
+	}
+	selected := []api.Attr{}
+	for key, value := range values {
+		nodeMatches := node == "" || key.Node == node
+		nameMatches := name == "" || key.Name == name
+		if nodeMatches && nameMatches {
+			selected = append(selected, api.Attr{Node: key.Node, Name: key.Name, Value: value})
+		}
+	}
+	slices.SortFunc(selected, func(a, b api.Attr) int {
+		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Name, b.Name))
+	})
+	return selected, nil
+}
+
+// committedAttrs returns attributes from the CIB, at least those that were asked for. If this node's copy of the CIB
+// still lacks a write that was made through this node, it asks the DC (the elected coordinator), or else waits.
+func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[attrs.Key]string {
+	snap := a.store.Snapshot()
+	if hasOwnWrites := snap.Index >= a.gateway.knownIndex.Load(); hasOwnWrites {
+		return attributesOf(snap.CIB)
+	}
+	local := func() ([]api.Attr, error) { return nil, errNoDC } // there is no other node to ask
+	remote := func(ctx context.Context, dc *api.Client) ([]api.Attr, error) { return dc.Attrs(ctx, node, name) }
+	fromDC, err := askDC(ctx, a.gateway, local, remote)
+	if err != nil {
+		return attributesOf(a.gateway.awaitOwnWrites(ctx).CIB)
+	}
+	values := map[attrs.Key]string{}
+	for _, attr := range fromDC {
+		values[attrs.Key{Node: attr.Node, Name: attr.Name}] = attr.Value
+	}
+	return values
+}
+
+// attributesOf returns all transient attributes of a CIB.
+func attributesOf(c *cib.CIB) map[attrs.Key]string {
+	values := map[attrs.Key]string{}
+	for record := range command.Records(c) {
+		for name, value := range record.Attributes() {
+			values[attrs.Key{Node: record.Name, Name: name}] = value
+		}
+	}
+	return values
+}
+
+// notInCIB returns the private and the dampened values that are kept here.
+func (a *attributes) notInCIB() []attrs.Change {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.table.All()
+}
+
+// notInCIBElsewhere asks one other node, or all if node is "", for their private and dampened values.
+func (a *attributes) notInCIBElsewhere(ctx context.Context, node string) []attrs.Change {
+	if isForwarded(ctx) {
+		return nil // the node that has forwarded the request asks the owners itself
 	}
 	owners := []string{node}
 	if node == "" {
@@ -139,112 +265,13 @@ func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []at
 	return slices.Concat(answers...)
 }
 
-// attrEntry makes the log entry for a changed attribute.
-func (a *attributes) attrEntry(ctx context.Context, c attrs.Change) command.Entry {
-	ch := command.AttrChange{Name: c.Name, Set: c.Set, Delete: c.Value == nil}
-	if c.Value != nil {
-		ch.Value = *c.Value
-	}
-	e := a.gateway.entry(command.KindAttrs)
-	if api.PeerFrom(ctx).User != "" {
-		e = a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
-	}
-	e.Attrs = &command.Attrs{Node: c.Node, Changes: []command.AttrChange{ch}}
-	if c.Name == "terminate" { // this requests a fencing: remember the user for the fencing's event
-		e.Attrs.Changes = append(e.Attrs.Changes, command.AttrChange{Name: command.AttrTerminateBy, Value: e.User, Delete: ch.Delete})
-	}
-	return e
-}
-
-// run commits delayed attributes when their delay is over.
-func (a *attributes) run(ctx context.Context) {
-	for {
-		a.mu.Lock()
-		due := a.table.Due(time.Now())
-		next := a.table.Next()
-		a.mu.Unlock()
-		for _, c := range due {
-			// Writing a value twice does no harm, so this is repeated until it succeeds.
-			if _, err := a.gateway.proposeUntilDone(ctx, a.attrEntry(api.WithPeer(ctx, api.Peer{User: c.User}), c)); err != nil && ctx.Err() == nil {
-				a.log.Warn("an attribute could not be written", "node", c.Node, "attribute", c.Name, "err", err)
-			}
-		}
-		if len(due) > 0 {
-			continue
-		}
-		var later <-chan time.Time
-		if !next.IsZero() {
-			later = time.After(time.Until(next))
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-later:
-		case <-a.due:
-		}
-	}
-}
-
-// Attrs implements apiserver.Backend. A value that waits to be written counts, not the old one in the CIB.
-func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, error) {
-	found := a.committedAttrs(ctx, node, name)
-	for _, ch := range append(a.notInCIB(), a.uncommittedElsewhere(ctx, node)...) {
-		if ch.Value == nil {
-			delete(found, ch.Key)
-		} else {
-			found[ch.Key] = *ch.Value
-		}
-	}
-	out := []api.Attr{}
-	for k, v := range found {
-		if (node == "" || k.Node == node) && (name == "" || k.Name == name) {
-			out = append(out, api.Attr{Node: k.Node, Name: k.Name, Value: v})
-		}
-	}
-	slices.SortFunc(out, func(a, b api.Attr) int {
-		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Name, b.Name))
-	})
-	return out, nil
-}
-
-// committedAttrs returns transient attributes from the CIB, at least those that were asked for. If this node's copy of the CIB
-// still lacks a write that was made through this node, it asks the DC.
-func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[attrs.Key]string {
-	s := a.store.Snapshot()
-	if s.Index >= a.gateway.knownIndex.Load() {
-		return attributesOf(s.CIB)
-	}
-	fresh, err := askDC(ctx, a.gateway, func() ([]api.Attr, error) { return nil, errNoDC },
-		func(ctx context.Context, dc *api.Client) ([]api.Attr, error) { return dc.Attrs(ctx, node, name) })
-	if err != nil {
-		return attributesOf(a.gateway.awaitOwnWrites(ctx).CIB)
-	}
-	found := map[attrs.Key]string{}
-	for _, f := range fresh {
-		found[attrs.Key{Node: f.Node, Name: f.Name}] = f.Value
-	}
-	return found
-}
-
-// attributesOf are all transient attributes of a CIB.
-func attributesOf(c *cib.CIB) map[attrs.Key]string {
-	found := map[attrs.Key]string{}
-	for r := range command.Records(c) {
-		for name, value := range r.Attributes() {
-			found[attrs.Key{Node: r.Name, Name: name}] = value
-		}
-	}
-	return found
-}
-
-// SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon use it as
-// scripts use crm_attribute. With a delay the attribute is written later, or not at all if it gets another value before.
+// SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon
+// use it as scripts use crm_attribute. With a delay, the value is written later, or not at all if another replaces it.
 func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
-	n.checks.latest.Store(name, value)
-	dampen := api.FromDuration(delay)
-	u := api.AttrUpdate{Name: name, Dampen: &dampen}
+	n.checks.latest.Store(name, value) // in case there is no DC now; see checkresults.go
+	update := api.AttrUpdate{Name: name, Dampen: new(api.FromDuration(delay))}
 	if value != "" {
-		u.Value = &value
+		update.Value = &value
 	}
-	return n.api.UpdateAttr(ctx, u)
+	return n.api.UpdateAttr(ctx, update)
 }

@@ -9,49 +9,58 @@ import (
 	"systole/crm/control/controller"
 )
 
-// This file extends the leases of auxiliaries, the nodes without a vote beside a pair, while the pair has no DC (rules A2,
-// A3 and A7 in crm/control/pair/DESIGN.md). It runs under the heartbeater's lock, and must never wait.
+// This file keeps the leases of auxiliaries alive while a two-node cluster (a pair) has no DC. An auxiliary is a
+// further node without a vote, such as a web server. Like any node, it may run resources only while it has a lease,
+// which it asks for in beats, and which normally only the DC (the elected coordinator) grants. Without this file, the
+// loss of either machine of the pair would stop the auxiliaries too.
+//
+// The rule numbers are those of crm/control/pair/DESIGN.md. All of this runs under the heartbeater's lock, and must
+// never wait.
 
-// prolong answers the beat of an auxiliary if no DC can.
-func (h *heartbeater) prolong(b lease.Beat) {
-	isDC := h.detector != nil && !h.dc.Apart
-	asksForLease := !b.Leaving && !b.Stopping
-	if isDC || !asksForLease || h.withheld[b.Node] > 0 || !h.store.IsAuxiliary(b.Node) {
+// prolong extends the lease of an auxiliary that asks for one, if it is certain that no DC exists (rule A2).
+func (h *heartbeater) prolong(beat lease.Beat) {
+	isClusterDC := h.detector != nil && !h.dc.Apart // then answerBeat gives a normal grant
+	asksForLease := !beat.Leaving && !beat.Stopping
+	isBarred := h.withheld[beat.Node] > 0
+	if isClusterDC || !asksForLease || isBarred || !h.store.IsAuxiliary(beat.Node) {
 		return
 	}
+	// The peer can be DC only if it has made itself the only voter, or with this machine's vote. The mode rules out the
+	// first, and the store the second.
 	if h.mode().Prolongs && h.store.VotesUnbound() {
-		g := lease.Prolong(b, h.timing)
-		g.Interim = !h.mayResume(b.Node)
-		h.replies = append(h.replies, reply{b.Node, true, g})
+		grant := lease.Prolong(beat, h.timing)
+		grant.Interim = !h.mayResume(beat.Node) // an interim grant extends a lease, but does not revive an ended one
+		h.replies = append(h.replies, reply{to: beat.Node, isGrant: true, Message: grant})
 	}
 }
 
-// intactNodes caches the result of [controller.Intact] for one CIB: the auxiliaries from which no DC has moved anything.
+// intactNodes caches the result of [controller.Intact] for one CIB.
 type intactNodes struct {
-	of    *cib.CIB
-	names []string
+	source *cib.CIB
+	names  []string // the auxiliaries from which no DC has moved anything
 }
 
-// mayResume reports whether an auxiliary may get its lease back after it has ended: no DC may have moved its resources. That is
-// known only on a branch, the private copy of the CIB that a machine builds from its whole log when it loses its peer.
+// mayResume reports whether an auxiliary may get its lease back after that has ended. It may if no DC has moved any of
+// its resources (rule A7). Only a branch shows that: the private copy of the CIB (the cluster's configuration and
+// status) that a machine builds from its whole log when it loses its peer.
 func (h *heartbeater) mayResume(auxiliary string) bool {
 	snap := h.store.Snapshot()
-	if !snap.Apart {
+	if isBranch := snap.Apart; !isBranch {
 		return false
 	}
-	if h.intact.of != snap.CIB {
-		h.intact = intactNodes{snap.CIB, controller.Intact(snap.CIB, h.auxiliaries(), time.Now())}
+	if h.intact.source != snap.CIB {
+		h.intact = intactNodes{source: snap.CIB, names: controller.Intact(snap.CIB, h.auxiliaries(), time.Now())}
 	}
 	return slices.Contains(h.intact.names, auxiliary)
 }
 
-// allowForProlonging restarts the detector's timers for the auxiliaries if the DC lease may have had a gap since the last
-// call, because the peer may have extended their leases in that gap.
+// allowForProlonging runs on the DC. If its right to act as DC may have had a gap since the last call, the peer may
+// have extended leases in that gap. The silence of each auxiliary then counts from now (rule A3).
 func (h *heartbeater) allowForProlonging() {
 	end := h.store.LeaseEnd(h.term) // before the clock is read, or a pause between the two could hide a gap
 	now := h.clock()
-	hadGap := now >= h.leasedUntil
-	h.leasedUntil = end
+	hadGap := now >= h.dcLeasedUntil
+	h.dcLeasedUntil = end
 	if !hadGap {
 		return
 	}

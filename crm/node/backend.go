@@ -11,7 +11,11 @@ import (
 	"systole/resources"
 )
 
-// backend implements the API on this node by embedding the parts that answer it. They forward to the DC where needed.
+// This file puts together what answers the HTTP API on this node, and has the helpers for its errors. It also answers
+// the requests about the installed agents, the programs that start and stop resources.
+
+// backend implements the API by embedding the parts that answer it. Where necessary, they forward a request to the DC,
+// the elected coordinator.
 type backend struct {
 	*attributes
 	*history
@@ -37,21 +41,31 @@ func asAPIError(err error) error {
 	return &api.Error{Code: int(exit.Of(err)), Message: err.Error()}
 }
 
-// agentList answers the API's requests about the installed agents.
-type agentList struct{ catalog Catalog }
+// apiErrorf makes an error of the API. code is one of the api.Code constants, and becomes the tool's exit status.
+func apiErrorf(code int, format string, args ...any) error {
+	return &api.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
 
-// Agents implements apiserver.Backend. It lists the classes of agents, or the agents of one class. Those of OCF are written
-// provider:type, unless a provider is given.
+// agentList answers the API's requests about the installed agents.
+type agentList struct {
+	catalog Catalog // nil if this node cannot list agents
+}
+
+// Agents lists the classes of agents if class is "", and otherwise the agents of that class. OCF agents are grouped by
+// provider. Unless one is given, they are listed as "PROVIDER:TYPE".
 func (a agentList) Agents(_ context.Context, class, provider string) ([]string, error) {
-	if a.catalog == nil {
-		return nil, nil
-	}
 	switch {
+	case a.catalog == nil:
+		return nil, nil
 	case class == "":
 		return a.catalog.Classes(), nil
-	case class != string(resources.ClassOCF) || provider != "":
-		return a.catalog.List(class, provider)
+	case class == string(resources.ClassOCF) && provider == "":
+		return a.ofAllProviders(class)
 	}
+	return a.catalog.List(class, provider)
+}
+
+func (a agentList) ofAllProviders(class string) ([]string, error) {
 	var out []string
 	for _, p := range a.catalog.Providers("") {
 		types, err := a.catalog.List(class, p)
@@ -65,6 +79,7 @@ func (a agentList) Agents(_ context.Context, class, provider string) ([]string, 
 	return out, nil
 }
 
+// AgentMeta returns the XML in which an agent describes its parameters.
 func (a agentList) AgentMeta(ctx context.Context, agent string) ([]byte, error) {
 	id, err := agentID(agent)
 	if err != nil {
@@ -84,7 +99,8 @@ func (a agentList) AgentMeta(ctx context.Context, agent string) ([]byte, error) 
 func agentID(s string) (resources.AgentID, error) {
 	id, ok := resources.ParseAgentID(s)
 	if !ok {
-		return resources.AgentID{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("agent %q is not of the form ocf:PROVIDER:TYPE or CLASS:TYPE", s)}
+		return resources.AgentID{}, apiErrorf(api.CodeUsage,
+			"agent %q is not of the form ocf:PROVIDER:TYPE or CLASS:TYPE", s)
 	}
 	return id, nil
 }

@@ -13,19 +13,68 @@ import (
 	"systole/resources/executor"
 )
 
-// This file refreshes the node attributes in which health-check agents keep their results. An agent cannot write them
-// without a DC, and the next DC would otherwise start a virtual IP where the check passed before the outage.
+// This file refreshes the node attributes in which health-check agents keep their results. Rules in the configuration
+// read those, for example to run a virtual IP only where the web server answers.
+//
+// An agent cannot write its attribute while there is no DC (the elected coordinator). After an outage, the next DC
+// would therefore start the virtual IP where the check passed before. So a node writes the latest values before it
+// reports that it has stopped such an agent, or that it has stopped anything because it lost contact with the DC.
 
 // checkResults writes the attributes that checks could not write, because there was no DC or no daemon.
 type checkResults struct {
 	name    string
 	gateway *gateway
-	active  func() []*executor.Active
+	active  func() []*executor.Active // the resources that run here
 
-	latest sync.Map // by attribute, the last value that an agent has set in this run of the daemon; "" deletes
+	latest sync.Map // attribute → the last value that an agent has set in this run of the daemon; "" means deleted
 }
 
-// resultAttribute is the node attribute in which an agent keeps its result while it runs, or "".
+// writeBefore commits the latest values of the attributes that may be outdated. Call it before a batch of operation
+// results is committed. An attribute without a known value is deleted.
+func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report) error {
+	names := c.attributesToRefresh(batch)
+	if len(names) == 0 {
+		return nil
+	}
+	if err := c.write(ctx, nil); err != nil { // an empty write waits for a DC, so that the values are read after that
+		return err
+	}
+	var changes []command.AttrChange
+	for _, name := range names {
+		latest, _ := c.latest.Load(name)
+		value, _ := latest.(string)
+		changes = append(changes, command.AttrChange{Name: name, Value: value, Delete: value == ""})
+	}
+	return c.write(ctx, changes)
+}
+
+// attributesToRefresh returns the attributes of the checks that a batch has stopped. If the node has made a stop
+// because its lease (its right to run resources) ended, it adds those of the checks that still run.
+func (c *checkResults) attributesToRefresh(batch []executor.Report) []string {
+	names := map[string]bool{}
+	leaseEnded := false
+	for _, report := range batch {
+		if report.Op.Action == resources.ActionStop {
+			names[resultAttribute(report.Op)] = true
+			leaseEnded = leaseEnded || report.Cause == leaseholder.LeaseEnded
+		}
+	}
+	if leaseEnded {
+		for _, running := range c.active() {
+			name := resultAttribute(running.Op)
+			_, hasValue := c.latest.Load(name)
+			// The attributes of the other agents may control more than an address.
+			mayBeDeleted := running.Op.Agent.Type == resources.CheckAgent
+			if hasValue || mayBeDeleted {
+				names[name] = true
+			}
+		}
+	}
+	delete(names, "") // from the resources that are no checks
+	return slices.Sorted(maps.Keys(names))
+}
+
+// resultAttribute returns the node attribute in which an agent keeps its result while it runs, or "".
 func resultAttribute(op resources.Op) string {
 	if op.Agent.Provider != "systole" {
 		return ""
@@ -40,52 +89,13 @@ func resultAttribute(op resources.Op) string {
 	return ""
 }
 
-// writeBefore runs before a batch of results is committed. It commits the latest values of the attributes that outdatedBy names.
-func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report) error {
-	names := c.outdatedBy(batch)
-	if len(names) == 0 {
-		return nil
-	}
-	if err := c.write(ctx, nil); err != nil { // an empty write waits for a DC, so the values are read after that
-		return err
-	}
-	var changes []command.AttrChange
-	for _, name := range names {
-		latest, _ := c.latest.Load(name)
-		value, _ := latest.(string)
-		changes = append(changes, command.AttrChange{Name: name, Value: value, Delete: value == ""})
-	}
-	return c.write(ctx, changes)
-}
-
-// outdatedBy returns the attributes of the checks that a batch has stopped. If the lease's end caused a stop, it adds all checks.
-func (c *checkResults) outdatedBy(batch []executor.Report) []string {
-	names, leaseEnded := map[string]bool{}, false
-	for _, r := range batch {
-		if r.Op.Action == resources.ActionStop {
-			names[resultAttribute(r.Op)] = true
-			leaseEnded = leaseEnded || r.Cause == leaseholder.LeaseEnded
-		}
-	}
-	if leaseEnded {
-		for _, a := range c.active() {
-			name := resultAttribute(a.Op)
-			// Without a known value the attribute is deleted. That is safe only for CheckAgent; others may control more than an
-			// address.
-			if _, known := c.latest.Load(name); known || a.Op.Agent.Type == resources.CheckAgent {
-				names[name] = true
-			}
-		}
-	}
-	delete(names, "")
-	return slices.Sorted(maps.Keys(names))
-}
-
+// write commits changes of this node's attributes. It fails only if ctx ends first.
 func (c *checkResults) write(ctx context.Context, changes []command.AttrChange) error {
-	e := c.gateway.entry(command.KindAttrs)
-	e.Attrs = &command.Attrs{Node: c.name, Changes: changes}
-	if p, err := c.gateway.proposeUntilDone(ctx, e); p.Reply.Err() == nil { // a refusal must not hold up the results
-		return err
+	entry := c.gateway.entry(command.KindAttrs)
+	entry.Attrs = &command.Attrs{Node: c.name, Changes: changes}
+	result, err := c.gateway.proposeUntilDone(ctx, entry)
+	if refused := result.Reply.Err() != nil; refused {
+		return nil // that must not hold up the results of the operations
 	}
-	return nil
+	return err
 }

@@ -10,7 +10,8 @@ import (
 	"systole/crm/planning/status"
 )
 
-// This file compares the wall clock with that of the DC. Leases do not depend on it, but retries, rules and certificates do.
+// This file compares this node's wall clock with that of the DC, the elected coordinator, and warns if they differ.
+// Failure detection does not depend on the wall clock, but retries, rules about the date and certificates do.
 
 // clockSkew is the last comparison. The zero value says that none was made.
 type clockSkew struct {
@@ -19,24 +20,25 @@ type clockSkew struct {
 	ahead time.Duration // how far this node is ahead of the DC; 0 if that has not answered
 }
 
-// noteClock compares the clocks if that is due.
-func (l *problemMonitor) noteClock(ctx context.Context) {
-	now := clockSkew{dc: l.store.DC().Leader, at: time.Now()}
-	l.mu.Lock()
-	last := l.skew
-	l.mu.Unlock()
-	if last.dc == now.dc && now.at.Sub(last.at) < reevaluateEvery {
+// noteClock compares the clocks if the DC has changed, or the last comparison is old.
+func (m *problemMonitor) noteClock(ctx context.Context) {
+	next := clockSkew{dc: m.store.DC().Leader, at: time.Now()}
+	m.mu.Lock()
+	last := m.skew
+	m.mu.Unlock()
+	if last.dc == next.dc && next.at.Sub(last.at) < reevaluateEvery {
 		return
 	}
-	if now.dc != "" && now.dc != l.name {
-		now.ahead = l.peers.aheadOf(ctx, now.dc)
+	if next.dc != "" && next.dc != m.name {
+		next.ahead = m.peers.aheadOf(ctx, next.dc)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.skew = now
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skew = next
 }
 
-// aheadOf reads a node's clock from the Date header of an answer, which every release sends. It returns 0 without one.
+// aheadOf returns how far this node's clock is ahead of another's, or 0 if that does not answer. It reads the Date
+// header, which every release sends with any answer.
 func (c caller) aheadOf(ctx context.Context, node string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
@@ -56,20 +58,21 @@ func (c caller) aheadOf(ctx context.Context, node string) time.Duration {
 	return time.Since(theirs)
 }
 
-// wrongClock is the problem of a node whose clock differs from that of the DC. Neither knows which one is right.
-func (l *problemMonitor) wrongClock() []problem.Problem {
-	l.mu.Lock()
-	skew := l.skew
-	l.mu.Unlock()
+// wrongClock returns a problem if the clocks differ too much. Neither node knows which one is right.
+func (m *problemMonitor) wrongClock() []problem.Problem {
+	m.mu.Lock()
+	skew := m.skew
+	m.mu.Unlock()
 	if skew.ahead.Abs() <= status.ClockTolerance {
 		return nil
 	}
-	early, late := l.name, skew.dc
+	ahead, behind := m.name, skew.dc
 	if skew.ahead < 0 {
-		early, late = late, early
+		ahead, behind = behind, ahead
 	}
 	by := skew.ahead.Abs().Round(time.Minute) // the DC gives its time in whole seconds
-	return l.machineWarning("clock", fmt.Sprintf("The clock of node %s is %s ahead of that of %s", early, problem.Length(by), late),
+	summary := fmt.Sprintf("The clock of node %s is %s ahead of that of %s", ahead, problem.Length(by), behind)
+	return m.machineWarning("clock", summary,
 		"Retries, time limits and the history depend on it.",
 		`Compare "date" on both, and run "timedatectl set-ntp true" on the one that is wrong.`)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -19,41 +18,52 @@ import (
 	"systole/crm/service/proposal"
 )
 
-// documents answers the API's requests that read or change the CIB.
+// This file answers the API's requests that read or change the CIB, the XML document with the cluster's configuration
+// and status. Every node has a copy, but only that of the DC (the elected coordinator) is certain to have every
+// committed change. So a read asks the DC, unless the user wants the local copy.
+
+// documents implements the part of apiserver.Backend that deals with the CIB.
 type documents struct {
 	name  string
 	log   *slog.Logger
 	store documentsStore
 	cib   func() *cib.CIB
-	mode  func() pair.Mode
+	mode  func() pair.Mode // what the rules for a two-node cluster (a pair) demand now
 
 	gateway *gateway
 	config  *configCache
 	local   localView
-	amend   func(context.Context, command.Entry) (command.Reply, error) // changes the CIB while the peer of a pair is lost
+	// amend makes one of the few changes that a machine of a pair may make while its peer is lost.
+	amend func(context.Context, command.Entry) (command.Reply, error)
 }
 
-// CIB implements apiserver.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
-// node's own copy is up to date, except for a large CIB.
+// CIB returns the whole CIB: this node's own copy if local is true, and otherwise one with every committed change.
 func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
-	if local {
-		s := d.gateway.awaitOwnWrites(ctx)
-		s.CIB = d.local.shownCIB(s)
-		return cibReply(s, s.CIB.Root(), false), nil
+	if !local {
+		return d.currentCIB(ctx)
 	}
-	return d.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {
-		if large(d.cib()) {
+	snap := d.gateway.awaitOwnWrites(ctx)
+	snap.CIB = d.local.shownCIB(snap)
+	return cibReply(snap, snap.CIB.Root()), nil
+}
+
+// currentCIB returns the whole CIB with every committed change. Fetching the DC's copy is faster than waiting until
+// this node's own copy is up to date, except for a large CIB.
+func (d *documents) currentCIB(ctx context.Context) (api.CIBReply, error) {
+	return d.readCurrent(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {
+		if isLarge(d.cib()) {
 			return d.upToDate(ctx)
 		}
-		return dc.CIB(ctx, false)
+		const local = false
+		return dc.CIB(ctx, local)
 	})
 }
 
-// large reports whether the operation histories in a CIB take more than about a megabyte.
-func large(c *cib.CIB) bool {
+// isLarge reports whether the operation histories in a CIB take more than about a megabyte.
+func isLarge(c *cib.CIB) bool {
 	histories := 0
-	for r := range command.Records(c) {
-		histories += r.HistoryCount()
+	for record := range command.Records(c) {
+		histories += record.HistoryCount()
 	}
 	return histories > 1500
 }
@@ -64,126 +74,159 @@ func (d *documents) upToDate(ctx context.Context) (api.CIBReply, error) {
 	if err != nil {
 		return api.CIBReply{}, err
 	}
-	s, err := d.store.WaitIndex(ctx, index)
+	snap, err := d.store.WaitIndex(ctx, index)
 	if err != nil {
 		return api.CIBReply{}, err
 	}
-	return cibReply(s, s.CIB.Root(), true), nil
+	return currentReply(snap, snap.CIB.Root()), nil
 }
 
-// Configuration implements apiserver.Backend. It also has every committed change.
+// Configuration returns the CIB without its status, with every committed change.
 func (d *documents) Configuration(ctx context.Context) (api.CIBReply, error) {
-	return d.fresh(ctx, func(c *cib.CIB) *cib.Element { return c.Root().WithChildren(c.Configuration()) },
-		func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.Configuration(ctx) })
+	withoutStatus := func(c *cib.CIB) *cib.Element { return c.Root().WithChildren(c.Configuration()) }
+	remote := func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.Configuration(ctx) }
+	return d.readCurrent(ctx, withoutStatus, remote)
 }
 
-// fresh returns a part of the CIB with every committed change. The DC extracts it with part; other nodes ask the DC with there.
-func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element, there func(context.Context, *api.Client) (api.CIBReply, error)) (api.CIBReply, error) {
+// readCurrent returns a part of the CIB with every committed change, and waits for a DC if necessary. On the DC,
+// extract takes that part from the CIB. Any other node asks the DC for it with remote.
+func (d *documents) readCurrent(
+	ctx context.Context,
+	extract func(*cib.CIB) *cib.Element,
+	remote func(context.Context, *api.Client) (api.CIBReply, error),
+) (reply api.CIBReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
-	var r api.CIBReply
-	var err error
-	wake.Until(ctx, dcRetry, func() (answered bool) {
-		r, err = askDC(ctx, d.gateway, func() (api.CIBReply, error) {
-			s, err := d.store.Read(ctx)
-			if err != nil {
-				return api.CIBReply{}, err
-			}
-			return cibReply(s, part(s.CIB), true), nil
-		}, there)
-		return err == nil || api.PeerFrom(ctx).Node != "" // a node that has forwarded the request retries it itself
-	})
-	if err != nil && waitsAlone(d.mode()) {
-		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.mode())
-	}
-	if err != nil {
-		remedy := d.gateway.noDCRemedy()
-		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
-			remedy = "; the DC " + dc + " does not answer over TCP: check its firewall and the MTU, and try again"
+	local := func() (api.CIBReply, error) {
+		snap, err := d.store.Read(ctx)
+		if err != nil {
+			return api.CIBReply{}, err
 		}
-		return r, &api.Error{Code: api.CodeQuorum, Message: "cannot read the CIB: " + err.Error() + remedy + ". To read this node's own copy, use crm status or cibadmin -l -Q"}
+		return currentReply(snap, extract(snap.CIB)), nil
 	}
-	return r, nil
+	wake.Until(ctx, dcRetry, func() (done bool) {
+		reply, err = askDC(ctx, d.gateway, local, remote)
+		return err == nil || isForwarded(ctx) // a node that has forwarded the request retries it itself
+	})
+	if err != nil {
+		return reply, d.explainFailedRead(err)
+	}
+	return reply, nil
 }
 
-func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBReply {
-	return api.CIBReply{XML: part.String(), Version: s.CIB.Version().String(), Index: s.Index, Linearizable: linearizable}
+// explainFailedRead turns the error of a read into one that says what the user can do.
+func (d *documents) explainFailedRead(err error) error {
+	if waitsAlone(d.mode()) {
+		const text = "cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"
+		return refusedApart(errors.New(text), d.mode())
+	}
+	remedy := d.gateway.noDCRemedy()
+	if dc := d.store.DC().Leader; d.gateway.isOtherNode(dc) && unanswered(err) {
+		remedy = "; the DC " + dc + " does not answer over TCP: check its firewall and the MTU, and try again"
+	}
+	return apiErrorf(api.CodeQuorum,
+		"cannot read the CIB: %v%s. To read this node's own copy, use crm status or cibadmin -l -Q", err, remedy)
 }
 
-// Propose implements apiserver.Backend. It checks a change of the CIB, and commits it unless it is a dry run.
+func cibReply(snap store.Snapshot, part *cib.Element) api.CIBReply {
+	return api.CIBReply{XML: part.String(), Version: snap.CIB.Version().String(), Index: snap.Index}
+}
+
+// currentReply is cibReply for a snapshot that has every committed change.
+func currentReply(snap store.Snapshot, part *cib.Element) api.CIBReply {
+	reply := cibReply(snap, part)
+	reply.Linearizable = true
+	return reply
+}
+
+// Propose checks a change of the CIB, and commits it unless it is a dry run.
 func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
 	if err := proposal.CheckSize(p, d.cib().Root()); err != nil {
 		return api.ProposeReply{}, err
 	}
-	e, err := d.change(ctx, p)
+	entry, err := d.entryFor(ctx, p)
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
-	if refusal, err := d.trial(ctx, e); err != nil {
+	verdict, err := d.trial(ctx, entry)
+	if err != nil {
 		return api.ProposeReply{}, err
-	} else if refusal.Code != exit.OK {
-		return replyOf(proposeResult{Reply: refusal}), nil
 	}
-	c := d.cib()
-	if err := cmp.Or(watchdogTooShort(c, e), context.Cause(ctx)); err != nil {
+	if verdict.Code != exit.OK {
+		return replyOf(proposeResult{Reply: verdict}), nil
+	}
+	current := d.cib()
+	if err := cmp.Or(watchdogTooShort(current, entry), context.Cause(ctx)); err != nil {
 		return api.ProposeReply{}, err
 	}
 	if p.DryRun {
-		live, _, err := command.Live(c, e, d.gateway.members())
-		if err != nil {
-			return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: c.Version().String()}, nil
-		}
-		_, reply := command.Apply(c, live)
-		return replyOf(proposeResult{Reply: reply}), nil
+		return d.dryRun(current, entry), nil
 	}
 	mode := d.mode()
-	if mode.RefusesChanges || waitsAlone(mode) {
-		return d.proposeApart(ctx, e, mode)
+	if lacksPeer := mode.RefusesChanges || waitsAlone(mode); lacksPeer {
+		return d.proposeApart(ctx, entry, mode)
 	}
-	out, err := d.gateway.write(ctx, e)
+	result, err := d.gateway.write(ctx, entry)
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
-	return replyOf(out), nil
+	return replyOf(result), nil
 }
 
-// change makes the log entry of a proposal.
-func (d *documents) change(ctx context.Context, p api.Proposal) (command.Entry, error) {
-	e := d.gateway.userEntry(ctx, command.KindCIB, p.Origin)
-	e.Change = &command.Change{Ops: proposal.Ops(p)}
-	for i, op := range e.Change.Ops {
-		if op.Kind == cib.OpReplace && op.XPath == "" {
-			e.Change.Ops[i].Data = command.WithQuorum(d.cib(), op.Data)
+// entryFor makes the log entry of a proposal.
+func (d *documents) entryFor(ctx context.Context, p api.Proposal) (command.Entry, error) {
+	entry := d.gateway.userEntry(ctx, command.KindCIB, p.Origin)
+	entry.Change = &command.Change{Ops: proposal.Ops(p)}
+	for i, op := range entry.Change.Ops {
+		if replacesAll := op.Kind == cib.OpReplace && op.XPath == ""; replacesAll {
+			entry.Change.Ops[i].Data = command.WithQuorum(d.cib(), op.Data) // an old backup must not change the quorum
 		}
 	}
 	if p.ExpectVersion != "" {
-		v, err := cib.ParseExpected(p.ExpectVersion)
+		expected, err := cib.ParseExpected(p.ExpectVersion)
 		if err != nil {
-			return e, &api.Error{Code: api.CodeUsage, Message: err.Error()}
+			return entry, &api.Error{Code: api.CodeUsage, Message: err.Error()}
 		}
-		e.Change.Expected = &v
+		entry.Change.Expected = &expected
 	}
-	return e, nil
+	return entry, nil
 }
 
-func replyOf(p proposeResult) api.ProposeReply {
-	return api.ProposeReply{Code: int(p.Reply.Code), Message: p.Reply.Msg, Version: p.Reply.Version.String(), Index: p.Index}
+// dryRun returns the reply that committing an entry would give.
+func (d *documents) dryRun(current *cib.CIB, entry command.Entry) api.ProposeReply {
+	adapted, _, err := command.Live(current, entry, d.gateway.members())
+	if err != nil {
+		return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: current.Version().String()}
+	}
+	_, reply := command.Apply(current, adapted)
+	return replyOf(proposeResult{Reply: reply})
 }
 
+func replyOf(r proposeResult) api.ProposeReply {
+	return api.ProposeReply{
+		Code: int(r.Reply.Code), Message: r.Reply.Msg, Version: r.Reply.Version.String(), Index: r.Index,
+	}
+}
+
+// History lists the earlier versions of the configuration, newest first.
 func (d *documents) History(context.Context) ([]api.Change, error) {
-	var out []api.Change
+	var changes []api.Change
 	for _, r := range d.store.History() {
-		out = append(out, api.Change{Version: r.Version.String(), Index: r.Index, Time: r.Time, User: r.User,
-			Origin: strings.TrimSpace(r.Client + " on " + r.Origin), Comment: r.Summary})
+		changes = append(changes, api.Change{
+			Version: r.Version.String(), Index: r.Index, Time: r.Time, User: r.User,
+			Origin: strings.TrimSpace(r.Client + " on " + r.Origin), Comment: r.Summary,
+		})
 	}
-	slices.Reverse(out)
-	return out, nil
+	slices.Reverse(changes)
+	return changes, nil
 }
 
+// HistoryShow returns an earlier version of the configuration.
 func (d *documents) HistoryShow(_ context.Context, version string) (api.CIBReply, error) {
-	r, e, ok := d.store.Revision(version)
+	r, content, ok := d.store.Revision(version)
 	if !ok {
-		return api.CIBReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("configuration %s is not in the history: \"crm configure history\" lists the available versions", version)}
+		return api.CIBReply{}, apiErrorf(api.CodeNoSuch,
+			`configuration %s is not in the history: "crm configure history" lists the available versions`, version)
 	}
-	return api.CIBReply{XML: e.String(), Version: r.Version.String(), Index: r.Index, Linearizable: true}, nil
+	return api.CIBReply{XML: content.String(), Version: r.Version.String(), Index: r.Index, Linearizable: true}, nil
 }

@@ -18,234 +18,287 @@ import (
 	"systole/crm/service/events"
 )
 
-// driver runs the controller (crm/control/controller): it hands over events and the newest CIB, and does what the controller
-// decides. Only its goroutine may use the controller, and that must never wait for anything. Whatever may take time runs in
-// other goroutines, which end when this node is no longer DC.
+// This file runs the controller (crm/control/controller), which makes the decisions of the DC, the elected node that
+// coordinates the cluster. The controller is a pure state machine: it takes events, such as "node b is lost", and
+// returns effects, such as "fence b". The driver feeds it with events and with the newest CIB (the cluster's
+// configuration and status), and carries out the effects.
+
+// driver owns the controller. Only the goroutine of run may use that, and it must never wait for anything. Whatever may
+// take time runs in another goroutine, which ends with the term (this node's time as DC) and posts an event.
 type driver struct {
 	timing lease.Timing
 	log    *slog.Logger
 	store  driverStore
 
 	controller      *controller.Controller
-	events          *wake.Queue[controller.Event]
+	events          *wake.Queue[controller.Event] // for the controller, from all parts of the node
 	gateway         *gateway
-	dispatcher      *dispatcher
-	inquirer        inquirer
+	dispatcher      *dispatcher // sends orders to the nodes
+	inquirer        inquirer    // asks a node about the orders that it has
 	fences          *fences
-	inputs          *inputs
+	inputs          *inputs // saves the scheduler's inputs
 	heartbeatReport func(ask []string) controller.HeartbeatReport
 	recordEvent     func(command.Told)
-	snapshotChanged func() // the snapshot has another state or index
+	snapshotChanged func() // called when the snapshot has another state or index
 
-	snapshot atomic.Pointer[controller.Snapshot] // for the other parts
+	snapshot atomic.Pointer[controller.Snapshot] // the controller's state, for the other parts
+	workers  sync.WaitGroup                      // the goroutines of all terms
 
-	// term is the context of the current term as DC. When it is cancelled, every order and fencing
-	// under way ends. wait waits for them.
-	term  context.Context
-	end   context.CancelCauseFunc
-	wait  sync.WaitGroup
-	apart bool // this node is DC only of a branch: its private copy of the CIB while the peer of a pair is lost
-	// proposals of the current term, in order.
-	proposals *wake.Queue[controller.Propose]
-	// watches cancels, by node, the polling of a silent node's fence device for its power state.
-	watches map[string]context.CancelFunc
+	// These belong to the current term.
+	term         context.Context                 // its end cancels every order and fencing under way
+	cancelTerm   context.CancelCauseFunc         // nil while this node is not DC
+	proposals    *wake.Queue[controller.Propose] // changes of the CIB that wait to be committed, in order
+	powerWatches map[string]context.CancelFunc   // by silent node, ends the polling of its fence device
+	// onBranch is true if this node is DC only of a branch: the private copy of the CIB that a machine of a two-node
+	// cluster uses while its peer is lost.
+	onBranch bool
 }
 
 // run works until ctx is done.
 func (d *driver) run(ctx context.Context) {
 	defer func() {
 		d.endTerm("the node is stopping")
-		d.wait.Wait()
-		d.dispatcher.wait.Wait()
+		d.workers.Wait()
+		d.dispatcher.workers.Wait()
 	}()
-	timer := time.NewTimer(time.Hour)
+	timer := time.NewTimer(idleTimeout)
 	defer timer.Stop()
 	for {
-		snap := d.store.Snapshot()
-		for _, e := range d.events.Take() {
-			d.beforeStep(ctx, e)
-			if followsChange(e) {
-				snap = d.store.Snapshot()
-				d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
-			}
-			d.step(e)
-		}
-		d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
+		nextCIB := d.stepThroughEvents(ctx)
 		if at := d.controller.Wake(); !at.IsZero() && !time.Now().Before(at) {
 			d.step(controller.Tick{})
 		}
-		d.publish()
-		if at := d.controller.Wake(); !at.IsZero() {
-			timer.Reset(max(time.Millisecond, time.Until(at)))
-		} else {
-			timer.Reset(time.Hour)
-		}
+		d.publishSnapshot()
+		timer.Reset(d.untilNextTick())
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.events.More():
-		case <-snap.Next:
+		case <-nextCIB:
 		case <-timer.C:
 		}
 	}
 }
 
-// followsChange reports whether the controller must get the newest CIB before this event, which refers to its content.
-func followsChange(e controller.Event) bool {
-	proposed, _ := e.(controller.Proposed)
-	_, answered := e.(controller.Answered)
-	return proposed.OK || answered
+// idleTimeout is how long run sleeps if the controller has no deadline. Any long time would do.
+const idleTimeout = time.Hour
+
+func (d *driver) untilNextTick() time.Duration {
+	at := d.controller.Wake()
+	if at.IsZero() {
+		return idleTimeout
+	}
+	return max(time.Millisecond, time.Until(at))
 }
 
-// beforeStep starts and ends what belongs to a term as DC.
-func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
-	switch e := e.(type) {
+// stepThroughEvents hands the waiting events to the controller, and then the CIB. It returns a channel that is closed
+// when there is a newer CIB.
+func (d *driver) stepThroughEvents(ctx context.Context) (nextCIB <-chan struct{}) {
+	snap := d.store.Snapshot() // before the events, so that the CIB does not overtake those that lead up to it
+	for _, event := range d.events.Take() {
+		d.beforeStep(ctx, event)
+		if needsNewestCIB(event) {
+			snap = d.store.Snapshot()
+			d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
+		}
+		d.step(event)
+	}
+	d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
+	return snap.Next
+}
+
+// needsNewestCIB reports whether an event refers to something in the CIB, which the controller must therefore get
+// first.
+func needsNewestCIB(event controller.Event) bool {
+	switch e := event.(type) {
+	case controller.Proposed:
+		return e.OK
+	case controller.Answered:
+		return true
+	}
+	return false
+}
+
+// beforeStep does the driver's own work for an event.
+func (d *driver) beforeStep(ctx context.Context, event controller.Event) {
+	switch e := event.(type) {
 	case controller.Elected:
 		d.endTerm("another term began")
-		d.term, d.end = context.WithCancelCause(ctx)
-		d.apart = e.Apart
-		d.watches = map[string]context.CancelFunc{}
-		d.dispatcher.begin(d.term)
-		d.proposals = wake.NewQueue[controller.Propose]()
-		term, proposals := d.term, d.proposals
-		d.wait.Go(func() { d.commit(term, e, proposals) })
+		d.beginTerm(ctx, e)
 	case controller.Deposed:
 		d.endTerm(e.Cause)
 	case controller.NodeReady:
-		d.endWatch(e.Node)
+		d.endPowerWatch(e.Node)
 	}
+}
+
+func (d *driver) beginTerm(ctx context.Context, elected controller.Elected) {
+	term, cancel := context.WithCancelCause(ctx)
+	proposals := wake.NewQueue[controller.Propose]()
+	d.term, d.cancelTerm, d.proposals = term, cancel, proposals
+	d.onBranch = elected.Apart
+	d.powerWatches = map[string]context.CancelFunc{}
+	d.dispatcher.begin(term)
+	d.workers.Go(func() { d.commitProposals(term, elected, proposals) })
 }
 
 func (d *driver) endTerm(cause string) {
-	if d.end != nil {
-		d.end(fmt.Errorf("no longer DC: %s", cause))
-		d.end = nil
+	if d.cancelTerm != nil {
+		d.cancelTerm(fmt.Errorf("no longer DC: %s", cause))
+		d.cancelTerm = nil
 	}
 }
-
-const branchEnded = "the branch has ended"
 
 // step hands one event to the controller and carries out its effects, in order.
-func (d *driver) step(e controller.Event) {
-	if d.end != nil && d.apart && !d.store.DC().Apart { // do not wait for the heartbeater's Deposed: the shared CIB may arrive first
-		d.endTerm(branchEnded)
-		d.step(controller.Deposed{Cause: branchEnded})
-		if _, elected := e.(controller.Elected); elected {
-			return
+func (d *driver) step(event controller.Event) {
+	if d.branchHasEnded() {
+		// Do not wait for the heartbeater's Deposed. The shared CIB may arrive first, and the DC of a branch must not
+		// plan with it.
+		const cause = "the branch has ended"
+		d.endTerm(cause)
+		d.step(controller.Deposed{Cause: cause})
+		if _, isElection := event.(controller.Elected); isElection {
+			return // it began the term that has just ended
 		}
 	}
-	for _, effect := range d.controller.Step(e, time.Now()) {
-		switch f := effect.(type) {
-		case controller.Propose:
-			d.proposals.Post(f)
-		case controller.Order:
-			d.dispatcher.order(f)
-		case controller.Inquire:
-			term := d.term
-			d.wait.Go(func() { d.events.Post(d.inquirer.ask(term, f)) })
-		case controller.Fence:
-			d.fence(f)
-		case controller.Withdraw:
-			d.dispatcher.withdraw(f)
-		case controller.Recall:
-			d.dispatcher.recall(f.Node)
-			d.endWatch(f.Node)
-		case controller.WatchPower:
-			d.watchPower(f.Node)
-		case controller.RequestHeartbeatReport:
-			defer func() { d.step(d.heartbeatReport(f.Ask)) }() // after the remaining effects, to keep their order
-		case controller.WatchdogDone:
-			f.Caller.(chan error) <- f.Err
-		case controller.SaveInput:
-			d.inputs.save(inputName(d.controller.Snapshot().Term, f.Transition), f)
-		case controller.ReportEvent:
-			d.recordEvent(f.Told)
-		case controller.LogLine:
-			l := slog.Level(f.Level)
-			if f.Reported {
-				l = min(l, events.LevelFact)
-			}
-			d.log.Log(context.Background(), l, f.Message, f.Facts...)
+	for _, effect := range d.controller.Step(event, time.Now()) {
+		if request, ok := effect.(controller.RequestHeartbeatReport); ok {
+			// The answer is a step of its own, whose effects must come after the remaining ones of this step.
+			defer func() { d.step(d.heartbeatReport(request.Ask)) }()
+			continue
 		}
+		d.carryOut(effect)
 	}
 }
 
-func (d *driver) watchPower(node string) {
+// branchHasEnded reports whether this node is still DC of a branch that the store has thrown away.
+func (d *driver) branchHasEnded() bool {
+	isDC := d.cancelTerm != nil
+	return isDC && d.onBranch && !d.store.DC().Apart
+}
+
+// carryOut does or begins what the controller has decided. It never waits.
+func (d *driver) carryOut(effect controller.Effect) {
+	switch e := effect.(type) {
+	case controller.Propose:
+		d.proposals.Post(e)
+	case controller.Order:
+		d.dispatcher.order(e)
+	case controller.Inquire:
+		term := d.term // d.term belongs to this goroutine
+		d.workers.Go(func() { d.events.Post(d.inquirer.ask(term, e)) })
+	case controller.Fence:
+		d.beginFencing(e)
+	case controller.Withdraw:
+		d.dispatcher.withdraw(e)
+	case controller.Recall:
+		d.dispatcher.recall(e.Node)
+		d.endPowerWatch(e.Node)
+	case controller.WatchPower:
+		d.beginPowerWatch(e.Node)
+	case controller.WatchdogDone:
+		e.Caller.(chan error) <- e.Err // the channel of fenceByWatchdog, which has room for it
+	case controller.SaveInput:
+		d.inputs.save(inputName(d.controller.Snapshot().Term, e.Transition), e)
+	case controller.ReportEvent:
+		d.recordEvent(e.Told)
+	case controller.LogLine:
+		level := slog.Level(e.Level)
+		if e.Reported { // an event says the same, so the line is only a detail
+			level = min(level, events.LevelFact)
+		}
+		d.log.Log(context.Background(), level, e.Message, e.Facts...)
+	}
+}
+
+// beginPowerWatch polls the fence device of a silent node, to learn early that the node is off.
+func (d *driver) beginPowerWatch(node string) {
 	ctx, cancel := context.WithCancel(d.term)
-	d.watches[node] = cancel
-	d.wait.Go(func() { d.fences.watchPower(ctx, node) })
+	d.powerWatches[node] = cancel
+	d.workers.Go(func() { d.fences.watchPower(ctx, node) })
 }
 
-func (d *driver) endWatch(node string) {
-	if cancel, ok := d.watches[node]; ok {
+func (d *driver) endPowerWatch(node string) {
+	if cancel, ok := d.powerWatches[node]; ok {
 		cancel()
-		delete(d.watches, node)
+		delete(d.powerWatches, node)
 	}
 }
 
-// fence fences a node and hands the outcome to the controller as an event.
-func (d *driver) fence(f controller.Fence) {
-	term := d.term
-	d.wait.Go(func() {
-		ctx, release := d.fences.proofs.Outlast(term, f.Target)
-		defer release()
-		r := fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}
-		if f.ForSilence {
-			r.Recheck = func(ctx context.Context) error { return d.fences.heartbeater.stillLost(ctx, f.Target) }
-		}
-		done, _ := d.fences.fenceNode(ctx, r, ownClient, f.Reason)
-		done.Transition, done.Action = f.Transition, f.ID
-		if term.Err() == nil {
-			d.events.Post(done)
-		}
-	})
+func (d *driver) beginFencing(order controller.Fence) {
+	term := d.term // d.term belongs to this goroutine
+	d.workers.Go(func() { d.fence(term, order) })
 }
 
-func (d *driver) publish() {
-	s := d.controller.Snapshot()
-	if old := d.snapshot.Swap(&s); old.State != s.State || old.Index != s.Index {
+// fence fences a node, which takes long, and posts the outcome to the controller unless the term has ended.
+func (d *driver) fence(term context.Context, order controller.Fence) {
+	// In a two-node cluster, fencing the peer ends the term. The fencing must go on nevertheless.
+	ctx, release := d.fences.proofs.Outlast(term, order.Target)
+	defer release()
+	request := fencing.Request{Target: order.Target, Action: order.Action, Timeout: order.Timeout, Delay: order.Delay}
+	if order.ForSilence { // call the fencing off if the node is back before a device is used
+		request.Recheck = func(ctx context.Context) error { return d.fences.heartbeater.stillLost(ctx, order.Target) }
+	}
+	done, _ := d.fences.fenceNode(ctx, request, ownClient, order.Reason)
+	done.Transition, done.Action = order.Transition, order.ID
+	if term.Err() == nil {
+		d.events.Post(done)
+	}
+}
+
+func (d *driver) publishSnapshot() {
+	current := d.controller.Snapshot()
+	if old := d.snapshot.Swap(&current); old.State != current.State || old.Index != current.Index {
 		d.snapshotChanged()
 	}
 }
 
-// commit commits the proposals of one term, one after the other. What is not committed when the term
-// ends is dropped: the next DC decides again.
-func (d *driver) commit(term context.Context, as controller.Elected, proposals *wake.Queue[controller.Propose]) {
-	for batch := range proposals.Batches(term) {
+// commitProposals commits the proposals of one term, one after the other, and posts the outcome of each. What is not
+// committed when the term ends is dropped: the next DC decides again.
+func (d *driver) commitProposals(term context.Context, as controller.Elected, queue *wake.Queue[controller.Propose]) {
+	for batch := range queue.Batches(term) {
 		for len(batch) > 0 {
-			p, ids := mergeProposals(batch)
+			merged, ids := mergeProposals(batch)
 			batch = batch[len(ids):]
-			done := controller.Proposed{OK: true}
-			for _, e := range controller.Entries(p.Change, d.gateway.entry("")) {
-				reply, err := d.store.ProposeAs(term, as.Term, as.Apart, e)
-				if err == nil {
-					err = reply.Err()
+			outcome := controller.Proposed{OK: true}
+			if err := d.commitChange(term, as, merged.Change); err != nil {
+				outcome = controller.Proposed{Reason: err.Error()}
+				if as.Apart { // a branch fails at once while the disk fails, so pause to avoid a busy loop
+					wake.Sleep(term, d.timing.DetectWithin)
 				}
-				if err != nil && !alreadyApplied(p.Change, err) {
-					done.OK, done.Reason = false, err.Error()
-					break
-				}
-			}
-			if !done.OK && as.Apart { // a branch fails at once while the disk fails, so pause to avoid a busy loop
-				wake.Sleep(term, d.timing.DetectWithin)
 			}
 			if term.Err() != nil {
 				return
 			}
-			for _, done.ID = range ids {
-				d.events.Post(done)
+			for _, id := range ids {
+				outcome.ID = id
+				d.events.Post(outcome)
 			}
 		}
 	}
 }
 
-// mergeProposals merges the leading proposals that record pending operations, so that they need only one commit. Any other
-// proposal is returned alone. ids lists the proposals that p covers.
-func mergeProposals(batch []controller.Propose) (p controller.Propose, ids []int) {
-	p, ids = batch[0], []int{batch[0].ID}
-	pending, ok := p.Change.(controller.Pending)
+// commitChange commits the log entries of one change, but only in the term in which the controller has decided on it.
+func (d *driver) commitChange(term context.Context, as controller.Elected, change controller.Change) error {
+	for _, entry := range controller.Entries(change, d.gateway.entry("")) { // Entries fills in the kind
+		reply, err := d.store.ProposeAs(term, as.Term, as.Apart, entry)
+		if err == nil {
+			err = reply.Err()
+		}
+		if err != nil && !alreadyApplied(change, err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeProposals merges the leading proposals that record pending operations, so that they need only one commit. Any
+// other proposal is returned alone. ids lists the proposals that merged covers.
+func mergeProposals(batch []controller.Propose) (merged controller.Propose, ids []int) {
+	merged, ids = batch[0], []int{batch[0].ID}
+	pending, ok := merged.Change.(controller.Pending)
 	if !ok {
-		return p, ids
+		return merged, ids
 	}
 	orders := slices.Clone(pending.Orders)
 	for _, next := range batch[1:] {
@@ -253,15 +306,16 @@ func mergeProposals(batch []controller.Propose) (p controller.Propose, ids []int
 		if !ok {
 			break
 		}
-		orders, ids = append(orders, more.Orders...), append(ids, next.ID)
+		orders = append(orders, more.Orders...)
+		ids = append(ids, next.ID)
 	}
-	p.Change = controller.Pending{Orders: orders}
-	return p, ids
+	merged.Change = controller.Pending{Orders: orders}
+	return merged, ids
 }
 
 // alreadyApplied reports whether a change was refused only because what it deletes or updates no longer exists.
-func alreadyApplied(ch controller.Change, err error) bool {
-	switch ch.(type) {
+func alreadyApplied(change controller.Change, err error) bool {
+	switch change.(type) {
 	case controller.ForgetHistory, controller.ForgetFailures, controller.NodeState:
 		return exit.Of(err) == exit.NoSuch
 	}

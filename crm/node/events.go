@@ -12,14 +12,18 @@ import (
 	"systole/crm/api/problem"
 	"systole/crm/config/cib"
 	"systole/crm/consensus/command"
-	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/service/events"
 )
 
-// This file writes events about this node and the cluster into the replicated history, and answers requests for them.
+// This file keeps the history of events that "crm history events" shows, such as "node b was fenced".
+//
+// Each node has a journal of events on its own disk ([events.Recorder]), which it fills from the cluster's replicated
+// log. So an event that all nodes should know is written into that log, as a [command.Told]. That needs a DC, the
+// elected coordinator. Without one, the announcement of a problem goes into the local journal at once, and into the log
+// later. A node that has missed a part of the log asks the others for its events.
 
-// history keeps this node's list of events complete, and answers the API's requests for them.
+// history writes events, keeps this node's journal complete, and answers the API's requests for events.
 type history struct {
 	name  string
 	log   *slog.Logger
@@ -28,154 +32,158 @@ type history struct {
 
 	events  *events.Recorder
 	gateway *gateway
-	pending *wake.Queue[command.Told]
-	// late are problem announcements that are only in this node's journal, not yet in the log. Only the problem monitor uses them.
-	late []command.Told
-	// handled has the IDs of the problems that this run of the daemon has announced or adopted. Only the problem monitor uses it.
-	handled map[string]bool
+	pending *wake.Queue[command.Told] // the DC's events that wait for writePending
+
+	// Only the problem monitor's goroutine uses these.
+	notYetLogged []command.Told  // announcements of problems that may be only in this node's journal
+	handled      map[string]bool // by ID, the problems that this run of the daemon has announced or adopted
 }
 
-// maxPendingEvents is how many events may wait for the log. If more come, they are dropped.
+// maxPendingEvents is how many events may wait for the log. If there are more, some are dropped.
 const maxPendingEvents = 100
 
-// recordEvent queues an event of the DC for the log, for "crm history events". It never waits.
-func (h *history) recordEvent(t command.Told) {
+// recordEvent queues an event of the DC for the log. It never waits.
+func (h *history) recordEvent(event command.Told) {
 	if h.pending.Len() < maxPendingEvents {
-		h.pending.Post(t)
+		h.pending.Post(event)
+	}
+}
+
+// writePending commits the queued events until ctx is done. They are lost if this node is no longer DC.
+func (h *history) writePending(ctx context.Context) {
+	for batch := range h.pending.Batches(ctx) {
+		if _, err := h.store.Propose(ctx, h.gateway.eventsEntry(batch)); err != nil && ctx.Err() == nil {
+			h.log.Debug("some events are missing from the history", "count", len(batch), "err", err)
+		}
 	}
 }
 
 // Remember writes an event that only this node knows of into the log, through the DC. Without a DC it is lost.
 func (n *Node) Remember(ctx context.Context, t command.Told) {
-	n.api.history.write(ctx, []command.Told{t})
+	n.api.history.tryWrite(ctx, []command.Told{t})
 }
 
-// write makes one attempt to commit events, and says whether it has worked.
-func (h *history) write(ctx context.Context, batch []command.Told) bool {
+// tryWrite makes one attempt to commit events through the DC, and reports whether it has worked.
+func (h *history) tryWrite(ctx context.Context, batch []command.Told) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	e := h.gateway.entry(command.KindTold)
-	e.Ignorable, e.Told = true, batch
-	_, err := h.gateway.propose(ctx, e)
+	_, err := h.gateway.propose(ctx, h.gateway.eventsEntry(batch))
 	if err != nil {
 		h.log.Debug("some events could not be written to the cluster's history", "count", len(batch), "err", err)
 	}
 	return err == nil
 }
 
-// announce records changed problems as events. If the log cannot take them, they go to this node's journal at once, and a
-// later call commits them.
-func (h *history) announce(ctx context.Context, changes []problem.Problem, quorate bool) {
+// announce records problems that have begun, changed or ended as events. If the log cannot take them, they go to this
+// node's journal at once, and a later call commits them.
+func (h *history) announce(ctx context.Context, changes []problem.Problem, hasQuorum bool) {
 	var batch []command.Told
 	for _, p := range changes {
 		batch = append(batch, events.Announcement(p, time.Now()))
 		h.handled[p.ID()] = true
 	}
-	switch all := slices.Concat(h.late, batch); {
-	case len(all) > 0 && quorate && h.write(ctx, all):
-		h.late = nil
-	case batch != nil:
-		h.late = append(h.late, h.events.Note(batch)...)
-		h.late = h.late[max(0, len(h.late)-maxPendingEvents):]
+	all := slices.Concat(h.notYetLogged, batch)
+	if len(all) > 0 && hasQuorum && h.tryWrite(ctx, all) {
+		h.notYetLogged = nil
+		return
+	}
+	if len(batch) > 0 {
+		inJournal := h.events.Note(batch)
+		h.notYetLogged = newestEvents(append(h.notYetLogged, inJournal...))
 	}
 }
 
-// takeOver returns the open problems for which mine is true. Those that this node has seen itself are queued for the log again,
-// because an earlier run of the daemon may have announced them without quorum.
-func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Problem) {
+// newestEvents returns the last maxPendingEvents of a list.
+func newestEvents(all []command.Told) []command.Told { return all[max(0, len(all)-maxPendingEvents):] }
+
+// adopt returns the selected problems that are open according to the journal. Those that this node has seen itself are
+// queued for the log again, because an earlier run of the daemon may have announced them without quorum.
+func (h *history) adopt(selected func(problem.Problem) bool) (open []problem.Problem) {
 	h.events.CatchUp()
-	for _, t := range h.events.Unresolved() {
-		if !mine(*t.Problem) {
+	for _, event := range h.events.Unresolved() {
+		p := *event.Problem
+		if !selected(p) {
 			continue
 		}
-		open = append(open, *t.Problem)
-		if t.Problem.SeenBy == h.name {
-			h.late = append(h.late, t)
-			h.handled[t.Problem.ID()] = true
+		open = append(open, p)
+		if p.SeenBy == h.name {
+			h.notYetLogged = append(h.notYetLogged, event)
+			h.handled[p.ID()] = true
 		}
 	}
 	return open
 }
 
-// retellWithin is how far back a new daemon looks for ends of problems that only its own journal may have.
-const retellWithin = 7 * 24 * time.Hour
-
-// retellEnds queues those ends for the log again. Without them, the other nodes would show the problems for ever.
-func (h *history) retellEnds() {
-	ends := h.events.NotedEnds(h.name, time.Now().Add(-retellWithin))
-	h.late = append(h.late, ends[max(0, len(ends)-maxPendingEvents):]...)
+// requeueEnds queues for the log the recent ends of problems that only this node's journal may have. A new daemon calls
+// it, because the other nodes would otherwise show those problems for ever.
+func (h *history) requeueEnds() {
+	const maxAge = 7 * 24 * time.Hour
+	ends := h.events.NotedEnds(h.name, time.Now().Add(-maxAge))
+	h.notYetLogged = append(h.notYetLogged, newestEvents(ends)...)
 }
 
-// writePending commits the queued events. Those that this node cannot commit, because it is no longer DC, are lost.
-func (h *history) writePending(ctx context.Context) {
-	for batch := range h.pending.Batches(ctx) {
-		e := h.gateway.entry(command.KindTold)
-		e.Ignorable, e.Told = true, batch
-		if _, err := h.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
-			h.log.Debug("some events are missing from the history", "count", len(batch), "err", err)
+const (
+	// missedEventsPause is how long a node waits before each attempt to get the events that it has missed.
+	missedEventsPause = 5 * time.Second
+	// missedEventsAttempts is how often it asks nodes that do not answer.
+	missedEventsAttempts = 30
+)
+
+// learnEvents fills the gaps in the journal of a node that is new or was away for long. It runs until ctx is done.
+func (h *history) learnEvents(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case afterID := <-h.events.Missed():
+			h.learnFromAll(ctx, afterID)
 		}
 	}
 }
 
-const (
-	// askAfter is how long a node waits after its start, or after it was away, before it asks the others for the events
-	// that it missed.
-	askAfter = 5 * time.Second
-	// askTimes is how often it asks nodes that do not answer.
-	askTimes = 30
-)
-
-// learnEvents asks the other nodes for events that this node missed, because it is new or was away for long.
-func (h *history) learnEvents(ctx context.Context) {
-	for {
-		var after string
-		select {
-		case <-ctx.Done():
+// learnFromAll asks each other node, until it has answered, for the events after the given one.
+func (h *history) learnFromAll(ctx context.Context, afterID string) {
+	answered := map[string]bool{h.name: true}
+	for range missedEventsAttempts {
+		if !wake.Sleep(ctx, missedEventsPause) {
 			return
-		case after = <-h.events.Missed():
 		}
-		answered := map[string]bool{h.name: true}
-		for range askTimes {
-			if !wake.Sleep(ctx, askAfter) {
-				return
+		allAnswered := true
+		for _, server := range h.store.Servers() {
+			if !answered[server.Node] {
+				answered[server.Node] = h.learnFrom(ctx, server.Node, afterID)
 			}
-			left := false
-			for _, s := range h.store.Servers() {
-				if !answered[s.Node] {
-					answered[s.Node] = h.learnFrom(ctx, s, after)
-					left = left || !answered[s.Node]
-				}
-			}
-			if !left {
-				break
-			}
+			allAnswered = allAnswered && answered[server.Node]
+		}
+		if allAnswered {
+			return
 		}
 	}
 }
 
 // learnFrom asks one node. A refusal counts as an answer.
-func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (answered bool) {
+func (h *history) learnFrom(ctx context.Context, node, afterID string) (answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
-	c := h.gateway.client("node", s.Node)
-	defer c.Close()
-	known, err := c.Events(ctx, api.EventQuery{After: after})
+	client := h.gateway.client("node", node)
+	defer client.Close()
+	theirs, err := client.Events(ctx, api.EventQuery{After: afterID})
 	if err != nil {
-		refused, ok := errors.AsType[*api.Error](err)
-		return ok && refused.Code != api.CodeNotConnected
+		apiErr, ok := errors.AsType[*api.Error](err)
+		return ok && apiErr.Code != api.CodeNotConnected
 	}
-	h.events.Learn(known)
+	h.events.Learn(theirs)
 	return true
 }
 
-// Events implements apiserver.Backend. Every node has all events.
+// Events implements apiserver.Backend. Every node has all events, so the DC is not asked.
 func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	h.gateway.awaitOwnWrites(ctx)
 	h.events.CatchUp()
-	out, _ := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
-	return out, nil
+	found, _ := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
+	return found, nil
 }
 
+// FollowEvents yields events as they happen, until ctx is done. Without q.After it begins with the next one.
 func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[api.HistoryEvent, error] {
 	return func(yield func(api.HistoryEvent, error) bool) {
 		if q.After == "" {
@@ -183,15 +191,13 @@ func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[
 		}
 		for {
 			found, more := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
-			for _, e := range found {
-				if !yield(e, nil) {
+			for _, event := range found {
+				if !yield(event, nil) {
 					return
 				}
-				q.After = e.ID
+				q.After = event.ID
 			}
-			select {
-			case <-more:
-			case <-ctx.Done():
+			if !wake.On(ctx, more) {
 				return
 			}
 		}

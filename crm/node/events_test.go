@@ -55,7 +55,7 @@ func TestEventsOfALostNode(t *testing.T) {
 		n.powerOff()
 		n.start(nil)
 		c.until("it is back", func() bool { return n.LeaseRemaining() > 0 && c.settled() })
-		time.Sleep(2 * askAfter)
+		time.Sleep(2 * missedEventsPause)
 		if reported, heard := dc.story(t), n.story(t); !slices.Equal(reported, heard) {
 			t.Errorf("%s tells another story:\n%s\nthan:\n%s", n.name, strings.Join(heard, "\n"), strings.Join(reported, "\n"))
 		}

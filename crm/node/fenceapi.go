@@ -15,191 +15,256 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// This file answers the API's requests about fencing. Normally the DC answers them, and other nodes forward them to it. A
-// two-node cluster (a pair) has no DC after losing a node, so the surviving machine answers itself. A successful fencing is its
-// proof that the peer is off, and it then takes over: it continues as the only raft voter.
+// This file answers the API's requests about fencing: to fence a node, to confirm that it is off, and to list devices
+// and past fencings. Normally the DC (the elected coordinator) answers them, and other nodes forward them to it.
+//
+// A two-node cluster (a pair) has no DC after losing a node, so the surviving machine answers itself. A fencing or a
+// confirmation is its proof that the peer is off. It then takes over: it continues as the only raft voter.
 
 // Fence fences a node and returns when that is done or has failed.
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	r.Action = cmp.Or(r.Action, "reboot")
-	switch {
-	case r.Action != "on" && f.awaitsProof(r.Target):
+	if r.Action != "on" && f.awaitsProof(r.Target) {
 		return f.fencePeer(ctx, r)
-	case r.Correction != nil:
-		return api.FenceEvent{}, &api.Error{Code: api.CodeUsage,
-			Message: "a device can be corrected for one fencing only while a pair waits for that node: change the device's configuration instead"}
 	}
-	return askDC(ctx, f.gateway, func() (api.FenceEvent, error) {
-		if e, ok := f.recentFencing(r); ok {
-			return e, nil
+	if r.Correction != nil {
+		return api.FenceEvent{}, apiErrorf(api.CodeUsage, "a device can be corrected for one fencing only while "+
+			"a pair waits for that node: change the device's configuration instead")
+	}
+	local := func() (api.FenceEvent, error) {
+		if event, ok := f.recentFencing(r); ok {
+			return event, nil
 		}
 		return f.fenceOnRequest(ctx, r, fencing.Correction{})
-	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
+	}
+	remote := func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) }
+	return askDC(ctx, f.gateway, local, remote)
 }
 
-// awaitsProof reports whether node is the lost peer of this machine, which cannot take over until the peer is proven off.
+// awaitsProof reports whether node is this machine's lost peer, from which it cannot take over without proof.
 func (f *fences) awaitsProof(node string) bool {
 	mode := f.mode()
 	_, heard := f.proofs.Heard(node)
 	runsWithoutPeer := mode.Scope != nil
-	return mode.Waits && mode.Needs(node) && (runsWithoutPeer || !heard)
+	peerIsLost := runsWithoutPeer || !heard
+	return mode.Waits && mode.Needs(node) && peerIsLost
 }
 
 // fencePeer fences the lost peer of a pair, and returns when this machine has taken over.
 func (f *fences) fencePeer(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
-	if e, ok := f.recentFencing(r); ok {
-		return e, nil
+	if event, ok := f.recentFencing(r); ok {
+		return event, nil
 	}
-	correction, err := f.correction(ctx, r)
+	correction, err := f.acceptCorrection(ctx, r)
 	if err != nil {
 		return api.FenceEvent{}, err
 	}
-	e, err := f.fenceOnRequest(ctx, r, correction)
+	event, err := f.fenceOnRequest(ctx, r, correction)
 	if err != nil {
-		return e, err
+		return event, err
 	}
-	return e, asAPIError(f.proofs.AwaitAlone(ctx))
+	return event, asAPIError(f.proofs.AwaitAlone(ctx))
 }
 
-// correction validates a request's one-time override of device parameters. Only root may make one, because a changed
-// address would get the device's secrets.
-func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.Correction, err error) {
+// acceptCorrection validates and records a correction: an override of a device's parameters for one fencing. Only root
+// may make one, because a changed address would get the device's secrets.
+func (f *fences) acceptCorrection(ctx context.Context, r api.FenceRequest) (c fencing.Correction, err error) {
 	if r.Correction == nil {
 		return c, nil
 	}
-	caller := api.PeerFrom(ctx)
-	if !caller.LocalRoot() {
-		return c, &api.Error{Code: api.CodePrivilege, Message: fmt.Sprintf("user %s may not correct a fence device: run as root", caller.User)}
+	sender := api.PeerFrom(ctx)
+	if !sender.LocalRoot() {
+		return c, apiErrorf(api.CodePrivilege, "user %s may not correct a fence device: run as root", sender.User)
 	}
 	c = fencing.Correction(*r.Correction)
 	if c.Device, err = c.DeviceIn(f.deviceSetup(f.lastKnown(), r.Target), r.Target); err != nil {
-		return c, &api.Error{Code: api.CodeUsage, Message: err.Error()}
+		return c, apiErrorf(api.CodeUsage, "%v", err)
 	}
-	f.recordUserEvent(ctx, r.Target, false, fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device))
+	did := fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device)
+	f.recordOrDefer(userEvent(ctx, r.Target, did))
 	return c, nil
 }
 
-// recentFencing implements stonith_admin --tolerance: it finds a successful fencing that is recent enough to skip the request.
+// recentFencing finds a successful fencing that is recent enough to skip the request (stonith_admin --tolerance).
 func (f *fences) recentFencing(r api.FenceRequest) (api.FenceEvent, bool) {
-	for _, e := range f.history.List(r.Target) {
-		if r.Tolerance > 0 && e.State == fencing.Success && e.Action == r.Action && time.Since(e.Completed) <= r.Tolerance.Duration() {
-			return e, true
+	for _, event := range f.history.List(r.Target) {
+		didTheSame := event.State == fencing.Success && event.Action == r.Action
+		isRecent := r.Tolerance > 0 && time.Since(event.Completed) <= r.Tolerance.Duration()
+		if didTheSame && isRecent {
+			return event, true
 		}
 	}
 	return api.FenceEvent{}, false
 }
 
 // fenceOnRequest fences a node for a user, and records the request and any failure as events.
-func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correction fencing.Correction) (api.FenceEvent, error) {
+func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, c fencing.Correction) (api.FenceEvent, error) {
 	user := api.PeerFrom(ctx).User
-	f.recordUserEvent(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
-	lasting, release := f.proofs.Outlast(ctx, r.Target)
+	asked := fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action)
+	f.recordOrDefer(userEvent(ctx, r.Target, asked))
+	fenceCtx, release := f.proofs.Outlast(ctx, r.Target) // the fencing of a peer outlives the request
 	defer release()
-	request := fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration(), Correction: correction}
-	done, delegate := f.fenceNode(lasting, request, user, r.Reason)
+	request := fencing.Request{
+		Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration(), Correction: c,
+	}
+	done, delegate := f.fenceNode(fenceCtx, request, user, r.Reason)
 	if !done.OK {
-		f.recordUserEvent(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
+		failure := userEvent(ctx, r.Target, asked+", but fencing failed: "+done.Reason)
+		failure.Warning = true
+		f.recordOrDefer(failure)
 		return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 	}
 	f.post(done)
-	return api.FenceEvent{Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
-		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
+	return api.FenceEvent{
+		Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
+		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now(),
+	}, nil
 }
 
-// ConfirmFence records an administrator's statement that a node is off. It refuses if the node still responds, or if the peer
-// in a pair answers for a virtual IP. Both the node that receives the request and the DC probe the target, because a network fault
-// may hide the target from one of them.
+// ConfirmFence records an administrator's statement that a node is off, unless the node shows a sign of life. Both the
+// node that receives the request and the DC probe the target, because a network fault may hide it from one of them.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
-	stillUp := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
-	isOther := target != f.name && f.gateway.fabric.Peer(target).Addr() != ""
-	if isOther && f.liveness.answersNow(ctx, target) { // this takes seconds, so the state is read only afterwards
-		return stillUp
+	if err := f.refuseIfAlive(ctx, target); err != nil { // this takes seconds, so the state is read only afterwards
+		return err
+	}
+	event := fencing.Event{
+		Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name,
+		Reason: command.ConfirmedByHand, Requested: time.Now(),
+	}
+	if f.mode().Needs(target) {
+		return f.confirmPeer(ctx, event)
+	}
+	if err := f.refuseMistakenPeer(target); err != nil {
+		return err
+	}
+	local := func() (struct{}, error) { return struct{}{}, f.confirmAsDC(ctx, event) }
+	remote := func(ctx context.Context, dc *api.Client) (struct{}, error) {
+		return struct{}{}, dc.ConfirmFence(ctx, target)
+	}
+	_, err := askDC(ctx, f.gateway, local, remote)
+	return err
+}
+
+// refuseIfAlive returns an error if a node responds, or if the peer of a pair answers for a virtual IP.
+func (f *fences) refuseIfAlive(ctx context.Context, target string) error {
+	canProbe := target != f.name && f.gateway.fabric.Peer(target).Addr() != ""
+	if canProbe && f.liveness.answersNow(ctx, target) {
+		return errStillResponding(target)
 	}
 	if claim, inUse := f.proofs.PeersAddress(ctx, target); inUse {
-		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is not down: %s still answers for the virtual IP %s; "+
-			"power that machine off first, then confirm again", target, claim.MAC, claim.IP)}
+		return apiErrorf(api.CodeUnsafe, "node %s is not down: %s still answers for the virtual IP %s; "+
+			"power that machine off first, then confirm again", target, claim.MAC, claim.IP)
 	}
 	if ctx.Err() != nil { // the probe was cut short, so the target's silence proves nothing
 		return asAPIError(context.Cause(ctx))
 	}
-	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: command.ConfirmedByHand, Requested: time.Now()}
-	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
-	if f.mode().Needs(target) { // the target is the peer in a pair: there is no DC, so this machine takes over
-		if _, heard := f.proofs.Heard(target); heard {
-			return stillUp
-		}
-		submitProof := f.proofs.BeginFencing(target, proofSourceOf(e.Client))
-		submitProof(&command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
-		err := f.proofs.AwaitAlone(ctx)
-		f.addToHistory(e, "a human", err)
-		if err == nil {
-			f.recordUserEvent(ctx, target, false, confirmed)
-		}
-		return asAPIError(err)
-	}
+	return nil
+}
+
+func errStillResponding(node string) error {
+	return apiErrorf(api.CodeUnsafe,
+		"node %s is still responding, so it is not down: power it off first, then confirm again", node)
+}
+
+// refuseMistakenPeer returns an error if the administrator of a pair has named this machine, or an unknown one.
+func (f *fences) refuseMistakenPeer(target string) error {
 	if peer := f.mode().Needed; target == f.name && peer != "" {
-		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, peer)}
+		return apiErrorf(api.CodeUnsafe, "node %s is this machine; the node that does not respond is %s: "+
+			"make sure that it is off, then confirm %[2]s", target, peer)
 	}
 	if waiting := refuseWaiting(f.mode()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
-		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
+		return apiErrorf(api.CodeNoSuch, "node %s is not the other node of this pair. %v", target, waiting)
 	}
-	_, err := askDC(ctx, f.gateway, func() (struct{}, error) {
-		if !slices.Contains(command.NodeNames(f.cib()), target) {
-			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
-		}
-		if !f.heartbeater.isSilent(target) {
-			return struct{}{}, stillUp
-		}
-		f.addToHistory(e, "a human", nil)
-		f.recordUserEvent(ctx, target, false, confirmed)
-		f.heartbeater.noteFenced(target, f.lastIncarnationOfBoot(target))
-		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
-		return struct{}{}, nil
-	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
-		return struct{}{}, dc.ConfirmFence(ctx, target)
-	})
-	return err
+	return nil
+}
+
+// confirmPeer accepts a confirmation as proof that the peer is off, and returns when this machine has taken over.
+func (f *fences) confirmPeer(ctx context.Context, event fencing.Event) error {
+	if _, heard := f.proofs.Heard(event.Target); heard {
+		return errStillResponding(event.Target)
+	}
+	submitProof := f.proofs.BeginFencing(event.Target, proofSourceOf(event.Client))
+	submitProof(&command.Fencing{At: event.Requested, Cause: event.Reason, By: alerts.By(event)})
+	err := f.proofs.AwaitAlone(ctx)
+	f.recordConfirmation(ctx, event, err)
+	return asAPIError(err)
+}
+
+// confirmAsDC hands a confirmation to the controller, which treats it like a successful fencing.
+func (f *fences) confirmAsDC(ctx context.Context, event fencing.Event) error {
+	target := event.Target
+	if !slices.Contains(command.NodeNames(f.cib()), target) {
+		return apiErrorf(api.CodeNoSuch, "node %s is not in this cluster", target)
+	}
+	if !f.heartbeater.isSilent(target) {
+		return errStillResponding(target)
+	}
+	f.recordConfirmation(ctx, event, nil)
+	f.heartbeater.noteFenced(target, f.lastIncarnationOfBoot(target))
+	f.post(controller.FenceDone{Target: target, OK: true, Reason: event.Reason, By: alerts.By(event)})
+	return nil
+}
+
+// recordConfirmation adds a confirmation to the fencing history and, unless it has failed, to the cluster's events.
+func (f *fences) recordConfirmation(ctx context.Context, event fencing.Event, failure error) {
+	f.addToHistory(event, "a human", failure)
+	if failure == nil {
+		f.recordOrDefer(userEvent(ctx, event.Target, fmt.Sprintf("confirmed that node %s is off", event.Target)))
+	}
 }
 
 // addToHistory adds a finished fencing to the fencing history. delegate is who carried it out.
-func (f *fences) addToHistory(e fencing.Event, delegate string, err error) {
-	end := f.history.Begin(e)
-	end(delegate, err, time.Now())
+func (f *fences) addToHistory(event fencing.Event, delegate string, err error) {
+	recordOutcome := f.history.Begin(event)
+	recordOutcome(delegate, err, time.Now())
 }
 
-// recordUserEvent records an event that says what the user of a request did. target may be empty.
-func (f *fences) recordUserEvent(ctx context.Context, target string, warning bool, did string) {
-	p := api.PeerFrom(ctx)
-	t := command.Told{Kind: string(api.EventFencing), Time: time.Now(), Warning: warning, User: p.User, Text: p.Called() + " " + did}
-	if target != "" {
-		t.Nodes = []string{target}
+// userEvent makes an event that says what the user of a request did. target may be empty.
+func userEvent(ctx context.Context, target, did string) command.Told {
+	sender := api.PeerFrom(ctx)
+	event := command.Told{
+		Kind: string(api.EventFencing), Time: time.Now(), User: sender.User, Text: sender.Called() + " " + did,
 	}
-	if waitsAlone(f.mode()) { // there is no DC to write the event, so queue it until there is one
-		f.deferredEvents.Post(t)
+	if target != "" {
+		event.Nodes = []string{target}
+	}
+	return event
+}
+
+// recordOrDefer records an event. While a pair has no DC to write it, it queues the event until there is one.
+func (f *fences) recordOrDefer(event command.Told) {
+	if waitsAlone(f.mode()) {
+		f.deferredEvents.Post(event)
 		return
 	}
-	f.recordEvent(t)
+	f.recordEvent(event)
 }
 
+// FenceHistory lists the fencings of target, or of all nodes if target is "".
 func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
-	if waitsAlone(f.mode()) {
-		return append([]api.FenceEvent{}, f.history.List(target)...), nil
+	local := func() ([]api.FenceEvent, error) {
+		return append([]api.FenceEvent{}, f.history.List(target)...), nil // never nil, so that the JSON is a list
 	}
-	return askDC(ctx, f.gateway, func() ([]api.FenceEvent, error) {
-		return append([]api.FenceEvent{}, f.history.List(target)...), nil
-	}, func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
+	if waitsAlone(f.mode()) {
+		return local()
+	}
+	remote := func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
 		return dc.FenceHistory(ctx, target)
-	})
+	}
+	return askDC(ctx, f.gateway, local, remote)
 }
 
+// ForgetFenceHistory deletes the fencings of target, or of all nodes if target is "".
 func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := askDC(ctx, f.gateway, func() (struct{}, error) {
+	local := func() (struct{}, error) {
 		f.history.Forget(target)
-		f.recordUserEvent(ctx, target, false, "deleted the fencing history of "+cmp.Or(target, "all nodes"))
+		f.recordOrDefer(userEvent(ctx, target, "deleted the fencing history of "+cmp.Or(target, "all nodes")))
 		return struct{}{}, nil
-	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
+	}
+	remote := func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ForgetFenceHistory(ctx, target)
-	})
+	}
+	_, err := askDC(ctx, f.gateway, local, remote)
 	return err
 }
 
@@ -207,23 +272,27 @@ func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
 	c := f.lastKnown()
 	setup := f.deviceSetup(c, target)
-	level := map[string]int{}
-	for _, l := range setup.Levels {
-		for _, id := range l.Devices {
-			level[id] = l.Index
+	levelOf := map[string]int{} // by device; 0 if no fencing level names it
+	for _, level := range setup.Levels {
+		for _, id := range level.Devices {
+			levelOf[id] = level.Index
 		}
 	}
 	out := []api.FenceDevice{}
-	for _, d := range setup.Devices {
-		if target != "" && d.Knows(target) == fencing.No && level[d.ID] == 0 {
+	for _, device := range setup.Devices {
+		cannotFence := target != "" && device.Knows(target) == fencing.No
+		if cannotFence && levelOf[device.ID] == 0 {
 			continue
 		}
-		if len(out) == 0 || out[len(out)-1].Name != d.ID {
-			out = append(out, api.FenceDevice{Name: d.ID, Agent: "stonith:" + d.Agent, Level: level[d.ID]})
+		// A device whose parameters differ between nodes is in the setup several times in a row. It is listed once.
+		if len(out) == 0 || out[len(out)-1].Name != device.ID {
+			out = append(out, api.FenceDevice{
+				Name: device.ID, Agent: "stonith:" + device.Agent, Level: levelOf[device.ID],
+			})
 		}
 		listed := &out[len(out)-1]
 		for _, name := range command.NodeNames(c) {
-			if d.Knows(name) == fencing.Yes && !slices.Contains(listed.Targets, name) {
+			if device.Knows(name) == fencing.Yes && !slices.Contains(listed.Targets, name) {
 				listed.Targets = append(listed.Targets, name)
 			}
 		}

@@ -18,7 +18,7 @@ func TestFencingTestIsOnRecord(t *testing.T) {
 		c.world.answersAfter = 12 * time.Second
 		c.switches()
 		for _, target := range []*testNode{b, a} {
-			c.dc().driver.fence(controller.Fence{Target: target.name, Action: "reboot"})
+			c.dc().driver.beginFencing(controller.Fence{Target: target.name, Action: "reboot"})
 			time.Sleep(4 * time.Second)
 			synctest.Wait() // the device has cut the power
 			target.start(nil)
@@ -52,7 +52,7 @@ func TestLateDeviceHoldsNothingUp(t *testing.T) {
 		c, a, b := names.couple(t)
 		c.world.mute.Store(true)
 		c.switches()
-		c.dc().driver.fence(controller.Fence{Target: b.name, Action: "reboot"})
+		c.dc().driver.beginFencing(controller.Fence{Target: b.name, Action: "reboot"})
 		time.Sleep(4 * time.Second)
 		synctest.Wait() // the device has cut the power
 		b.start(nil)

@@ -11,7 +11,10 @@ import (
 	"systole/crm/control/fencing"
 )
 
-// This file compares what fence devices say about a machine's power with what the cluster sees.
+// This file deals with what a fence device says about a machine's power. Such a status is never proof of a fencing:
+//
+//   - A device may be misconfigured, and report a running node as off. That is found and recorded here.
+//   - If it reports a silent node as off, the DC (the elected coordinator) only stops waiting for that node's return.
 
 // answerTimeout is how long a running node may take to answer an empty request.
 const answerTimeout = 3 * time.Second
@@ -24,10 +27,11 @@ func (n *Node) Answers(ctx context.Context, node string) bool {
 func (f *fences) answers(ctx context.Context, node string, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil
+	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // a no-op that every release knows
 }
 
-// refuteOff is called when a device reports a node as off. If the node still answers, it records the false report and returns true.
+// refuteOff is called when a device reports a node as off. If the node still answers, it returns true, and records the
+// false report in an attribute of this node, from which the status makes a warning.
 func (f *fences) refuteOff(ctx context.Context, call fencing.Call) bool {
 	if !f.stillAnswers(ctx, call.Target) {
 		return false
@@ -35,30 +39,33 @@ func (f *fences) refuteOff(ctx context.Context, call fencing.Call) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	name, value := call.Device.MisreportAttribute(call.Target)
-	e := command.OwnEntry(command.KindAttrs, f.name, time.Now())
-	e.Attrs = &command.Attrs{Node: f.name, Changes: []command.AttrChange{{Name: name, Value: value}}}
-	if _, err := f.gateway.propose(ctx, e); err != nil {
-		f.log.Warn("cannot record that a fence device reports a running node as off", "device", call.Device.ID, "err", err)
+	entry := f.gateway.entry(command.KindAttrs)
+	entry.Attrs = &command.Attrs{Node: f.name, Changes: []command.AttrChange{{Name: name, Value: value}}}
+	if _, err := f.gateway.propose(ctx, entry); err != nil {
+		f.log.Warn("cannot record that a fence device reports a running node as off",
+			"device", call.Device.ID, "err", err)
 	}
 	return true
 }
 
-// stillAnswers reports whether a node answers a request. It delays a fencing, so it skips a node known to be silent.
+// stillAnswers reports whether a node answers a request. Waiting for the answer delays a fencing, so a node whose
+// heartbeats have ceased is not asked.
 func (f *fences) stillAnswers(ctx context.Context, node string) bool {
 	silent := f.heartbeater.isSilent(node)
-	if f.mode().Needs(node) {
+	if isPeer := f.mode().Needs(node); isPeer { // the machines of a two-node cluster have heartbeats of their own
 		_, heard := f.proofs.Heard(node)
 		silent = !heard
 	}
 	return !silent && f.answers(ctx, node, min(f.timing.DetectWithin, time.Second))
 }
 
-// stayedOff lists the machines that this node has fenced and not switched on again.
+// stayedOff returns a problem for each machine that this node has fenced and not switched on again.
 func (f *fences) stayedOff() []problem.Problem {
 	c := f.cib()
-	return f.power.Problems(f.name, func(node string) bool {
+	isOfflineMember := func(node string) bool {
 		return slices.Contains(command.NodeNames(c), node) && !command.RecordOf(c, node).Online
-	})
+	}
+	return f.power.Problems(f.name, isOfflineMember)
 }
 
 // askPowerEvery is the interval at which the fence device of a silent node is asked for the power state.
@@ -67,20 +74,18 @@ const askPowerEvery = time.Second
 // watchPower polls the fence device of a silent node. If the node is off, the DC stops waiting for it to return.
 func (f *fences) watchPower(ctx context.Context, node string) {
 	if f.awaitOff(ctx, node) {
-		f.heartbeater.update(func() {
-			if f.heartbeater.detector != nil {
-				f.heartbeater.detector.NotePoweredOff(node)
-			}
-		})
+		f.heartbeater.noteSeenOff(node)
 	}
 }
 
 // awaitOff asks the fence devices until they say that a node is off. It returns false when ctx is done.
 func (f *fences) awaitOff(ctx context.Context, node string) bool {
-	for !fencing.SeenOff(ctx, f.deviceSetup(f.lastKnown(), node).ByPower(), node, f.limiter.Around(f.runDevice)) {
-		if !wake.Sleep(ctx, askPowerEvery) {
-			return false
-		}
+	isOff := func() bool {
+		powerDevices := f.deviceSetup(f.lastKnown(), node).ByPower()
+		return fencing.SeenOff(ctx, powerDevices, node, f.limiter.Around(f.runDevice))
+	}
+	if !wake.Until(ctx, askPowerEvery, isOff) {
+		return false
 	}
 	f.log.Info("the fence device reports that the node is off, so the cluster does not wait for it", "node", node)
 	return true

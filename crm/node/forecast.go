@@ -14,87 +14,104 @@ import (
 	"systole/crm/planning/status"
 )
 
-// This file caches the failover forecast (what would happen if a node failed), which is costly to compute.
+// This file provides the failover forecast: what would happen to each service if a node failed now. Making one means
+// running the scheduler for each possible failure, so the last one is cached.
 
-// forecastEvery is how often at most the DC makes a forecast that nobody has asked for, while nothing is blocked.
+// forecastEvery is how often at most a forecast is made that nobody has asked for, while no failover is blocked.
 const forecastEvery = 10 * time.Second
 
-// forecaster has the last forecast. The zero value is ready.
+// forecaster caches the last forecast. The zero value is ready.
 type forecaster struct {
 	mu     sync.Mutex // held while a forecast is made, so that callers share it
 	last   forecast.Forecast
-	at     time.Time
-	basis  forecastBasis
-	voters quorum.Voters
+	madeAt time.Time
+	key    forecastKey
+	voters quorum.Voters // belongs to the key, but is a slice, which == cannot compare
 }
 
-// forecastBasis is what a forecast depends on, except for the voters and the time.
-type forecastBasis struct {
-	configuration, status *cib.Element
-	quorum, armed         bool
-	pair                  string
-	auxiliaries           int
+// forecastKey is what a forecast depends on, except for the voters and the time.
+type forecastKey struct {
+	configuration, status *cib.Element // immutable, so equal pointers mean equal content
+	hasQuorum             bool
+	auxiliaries           int // the number of nodes without a vote beside a two-node cluster
+
+	// These are set only in a two-node cluster.
+	pairState    string
+	bothMayFence bool
 }
 
-// get returns the forecast for f. It may return an outdated one that is younger than age and shows no blocked failover.
-func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Forecast, outdated bool) {
-	s := f.Status
-	basis := forecastBasis{configuration: s.Source.Child("configuration"), status: s.Source.Child("status"), quorum: s.Quorum}
-	basis.auxiliaries = len(f.Auxiliaries)
-	if f.Pair != nil {
-		basis.armed = f.Pair.BothArmed()
-		basis.pair = f.Pair.Shown()
+func forecastKeyOf(facts forecast.Facts) forecastKey {
+	key := forecastKey{
+		configuration: facts.Status.Source.Child("configuration"),
+		status:        facts.Status.Source.Child("status"),
+		hasQuorum:     facts.Status.Quorum,
+		auxiliaries:   len(facts.Auxiliaries),
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	expired := !k.last.Until.IsZero() && !s.Now.Before(k.last.Until)
-	harmless := len(k.last.Services) > 0 && len(k.last.With(forecast.Blocked)) == 0
-	switch {
-	case basis == k.basis && slices.Equal(f.Voters, k.voters) && !expired:
-		return k.last, false
-	case harmless && time.Since(k.at) < age:
-		return k.last, true
+	if facts.Pair != nil {
+		key.bothMayFence = facts.Pair.BothArmed()
+		key.pairState = facts.Pair.Shown()
 	}
-	f.Devices = fencing.Ways
-	k.last = forecast.Make(f)
-	k.at = time.Now()
-	k.basis = basis
-	k.voters = f.Voters
-	return k.last, false
+	return key
 }
 
-func (l *problemMonitor) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
+// get returns the forecast for the facts. Instead of making a new one, it returns an outdated one if that is younger
+// than maxAge and shows no blocked failover.
+func (f *forecaster) get(facts forecast.Facts, maxAge time.Duration) (_ forecast.Forecast, outdated bool) {
+	key := forecastKeyOf(facts)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sameFacts := key == f.key && slices.Equal(facts.Voters, f.voters)
+	expired := !f.last.Until.IsZero() && !facts.Status.Now.Before(f.last.Until) // as by a rule about the date
+	if sameFacts && !expired {
+		return f.last, false
+	}
+	nothingBlocked := len(f.last.Services) > 0 && len(f.last.With(forecast.Blocked)) == 0
+	if nothingBlocked && time.Since(f.madeAt) < maxAge {
+		return f.last, true
+	}
+	facts.Devices = fencing.Ways
+	f.last = forecast.Make(facts)
+	f.madeAt = time.Now()
+	f.key, f.voters = key, facts.Voters
+	return f.last, false
+}
+
+// forecastFacts collects the input of a forecast. report is nil unless this is a two-node cluster.
+func (m *problemMonitor) forecastFacts(s *status.Status, report *pair.Report) forecast.Facts {
 	return forecast.Facts{
-		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.overview.local.auxiliaries(), Pair: r,
+		Status: s, Timing: m.timing, Voters: m.store.Voters(), Pair: report,
+		Auxiliaries: m.overview.local.auxiliaries(),
 	}
 }
 
-// Outage says what would stop if this node were shut down now. A panic of the scheduler must not prevent the shutdown.
-func (n *Node) Outage() (o forecast.Outage) {
+// Outage says what would stop if this node were shut down now.
+func (n *Node) Outage() forecast.Outage {
 	defer func() {
-		if panicked := recover(); panicked != nil {
+		if panicked := recover(); panicked != nil { // a bug in the scheduler must not prevent the shutdown
 			n.log.Error("cannot tell what the shutdown will stop; please report this bug", "err", panicked)
 		}
 	}()
-	f := n.api.problemMonitor.forecastFacts(status.Unpack(n.ShownCIB().Root(), time.Now()), nil)
-	if r := n.mode(); r.Paired {
-		f.Pair = &r.Report
+	facts := n.api.problemMonitor.forecastFacts(status.Unpack(n.ShownCIB().Root(), time.Now()), nil)
+	if mode := n.mode(); mode.Paired {
+		facts.Pair = &mode.Report
 	}
-	return forecast.Depart(f, forecast.ShutDown, n.name)
+	return forecast.Depart(facts, forecast.ShutDown, n.name)
 }
 
-// Failover implements apiserver.Forecaster.
-func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	f, open := l.forecastAndProblems(ctx)
-	// A node that has started without a leader has applied nothing. The list of members, which assess needs, would wait for that.
-	hasApplied := l.store.Snapshot().Index > 0
-	switch assess := l.overview.cfg.Assess; {
-	case plain:
-	case assess == nil, !hasApplied:
-		f = f.Given(open)
-	default:
-		f = assess(ctx, f, open)
-		f.Problems = l.withServices(f.Problems)
+// Failover implements apiserver.Forecaster. A plain forecast has only what the scheduler would do. Otherwise it also
+// allows for the open problems, and for what [Config.Assess] finds on the machines.
+func (m *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+	result, open := m.forecastAndProblems(ctx)
+	if plain {
+		return result, nil
 	}
-	return f, nil
+	// Assess needs the list of members, and would wait for it on a node that has started without a leader.
+	knowsMembers := m.store.Snapshot().Index > 0
+	assess := m.overview.cfg.Assess
+	if assess == nil || !knowsMembers {
+		return result.Given(open), nil
+	}
+	result = assess(ctx, result, open)
+	result.Problems = m.withServices(result.Problems)
+	return result, nil
 }

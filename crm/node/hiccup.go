@@ -12,67 +12,84 @@ import (
 	"systole/crm/service/events"
 )
 
-// This file handles hiccups: a node is silent, or its disk stalls, but it recovers within the ride-out (the grace period after
-// its lease has ended). A hiccup cancels a pending fencing, and is recorded as an event.
+// This file handles hiccups. In a hiccup a node is silent, or its disk stalls, but it recovers within the ride-out: the
+// grace period between the end of its lease (its right to run resources) and the stop of those resources. A hiccup
+// cancels a pending fencing, and is recorded as an event, so that the administrator learns of it.
 
 // errBack cancels the fencing of a silent node that has responded again.
 const errBack = fencing.Cancelled("the node responded again before the fence device was used")
 
-// stillLost returns nil if a node is still lost, and errBack if it has returned. It waits while the node is stopping.
+// stillLost is the last check before a silent node is fenced. It returns nil if the node is still lost, and errBack if
+// it has returned. While the node says that it is stopping its resources, stillLost waits for the outcome.
 func (h *heartbeater) stillLost(ctx context.Context, node string) error {
 	for {
-		presence := lease.Absent
-		h.update(func() {
-			if h.detector != nil {
-				presence = h.detector.Presence(h.clock(), node)
-			}
-		})
-		switch {
-		case presence == lease.Absent:
+		switch h.presence(node) {
+		case lease.Absent:
 			return nil
-		case presence == lease.Present:
+		case lease.Present:
 			return errBack
-		case !wake.Sleep(ctx, h.timing.Beat):
+		}
+		if !wake.Sleep(ctx, h.timing.Beat) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// granted is when this node last got a lease, and in which term.
-type granted struct {
+// presence returns what the DC (the elected coordinator) hears of a node. Any other node hears nothing.
+func (h *heartbeater) presence(node string) lease.Presence {
+	presence := lease.Absent
+	h.update(func() {
+		if h.detector != nil {
+			presence = h.detector.Presence(h.clock(), node)
+		}
+	})
+	return presence
+}
+
+// grantReceipt says when this node got a lease, and in which term of a DC. The zero value means never.
+type grantReceipt struct {
 	at   time.Duration
 	term uint64
 }
 
-// noteGrant reports a hiccup of this node if the DC cannot know its length: the DC is new, or is this node.
-func (h *heartbeater) noteGrant(g lease.Grant) {
-	last := h.granted
-	h.granted = granted{h.clock(), g.Term}
-	unwitnessed := g.Term != last.term || g.DC == h.name
-	if last.at > 0 && unwitnessed && h.permit.UntilDue() > 0 {
-		h.reportHiccup(h.name, h.granted.at-last.at)
-	}
-}
-
-// reportHiccup makes an event of a silence that a node has ridden out. A pair reports its own.
-func (h *heartbeater) reportHiccup(node string, length time.Duration) {
-	span := h.permit.RideOut()
-	if length < h.timing.DetectWithin || length > h.timing.DetectWithin+span || h.mode().Paired {
+// noteGrant records that this node has got a lease. Normally the DC reports a node's hiccup. It cannot know the length
+// if it was elected meanwhile, or is the node itself, so then this node reports it.
+func (h *heartbeater) noteGrant(grant lease.Grant) {
+	last := h.lastGrant
+	h.lastGrant = grantReceipt{at: h.clock(), term: grant.Term}
+	isFirstGrant := last.at <= 0
+	dcSawTheGap := grant.Term == last.term && grant.DC != h.name
+	if isFirstGrant || dcSawTheGap {
 		return
 	}
-	h.recordEvent(hiccupEvent(node, length, span))
-}
-
-func hiccupEvent(node string, length, rideOut time.Duration) command.Told {
-	return command.Told{Kind: events.KindHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
-		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
-}
-
-// toleratesStalls reports whether this node asks the others to wait while its disk stalls. A daemon whose disk stalls right after
-// a boot cannot read the options from the log. It then asks them to wait unless it is the leader, and the DC decides.
-func (h *heartbeater) toleratesStalls() bool {
-	if h.snap.Index == 0 {
-		return h.dc.Elected == 0
+	if backInTime := h.permit.UntilDue() > 0; backInTime {
+		h.reportHiccup(h.name, h.lastGrant.at-last.at)
 	}
-	return h.rideOut > 0
+}
+
+// reportHiccup records an event if a silence was long enough to be noticed, but ended within the ride-out.
+func (h *heartbeater) reportHiccup(node string, silence time.Duration) {
+	rideOut := h.permit.RideOut()
+	isHiccup := h.timing.DetectWithin <= silence && silence <= h.timing.DetectWithin+rideOut
+	if isHiccup && !h.mode().Paired { // a two-node cluster reports its own; see reportPairHiccup
+		h.recordEvent(hiccupEvent(node, silence, rideOut))
+	}
+}
+
+func hiccupEvent(node string, silence, rideOut time.Duration) command.Told {
+	text := fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)",
+		node, silence.Seconds(), rideOut)
+	return command.Told{Kind: events.KindHiccup, Time: time.Now(), Warning: true, Nodes: []string{node}, Text: text}
+}
+
+// toleratesStalls reports whether this node asks the others to wait while its disk stalls. It does if the cluster has a
+// ride-out.
+func (h *heartbeater) toleratesStalls() bool {
+	if knowsOptions := h.snap.Index > 0; knowsOptions {
+		return h.rideOut > 0
+	}
+	// The disk may have stalled right after a boot, before the log was read. A follower then asks anyway, and the DC
+	// decides. A leader has nobody who would decide for it.
+	isLeader := h.dc.Elected != 0
+	return !isLeader
 }

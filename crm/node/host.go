@@ -19,7 +19,14 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// host implements cluster.Host: it adds, removes and lists nodes for crm/service/cluster, in raft and in the CIB.
+// This file changes and lists the cluster's members, for the "crm cluster" commands (crm/service/cluster). A member is
+// recorded twice: in raft's configuration, which says who has the log and who votes, and in the CIB, the cluster's
+// configuration and status. The DC, the elected coordinator, keeps the two in line.
+//
+// Two kinds of member are special. A witness votes, but runs no resources. An auxiliary runs resources, but has no
+// vote.
+
+// host implements [cluster.Host], which documents the exported methods.
 type host struct {
 	name   string
 	timing lease.Timing
@@ -27,62 +34,131 @@ type host struct {
 	log    *slog.Logger
 	store  hostStore
 	cib    func() *cib.CIB
-	mode   func() pair.Mode
+	mode   func() pair.Mode // what the rules for a two-node cluster demand now
 
-	witness       bool
+	witness       bool // systole.conf makes this node a witness
 	liveness      *liveness
 	gateway       *gateway
 	documents     *documents
 	voters        *voterManager
-	departure     *departure
-	heard         *beatInfos
+	departure     *departure // takes this node out of the cluster
+	heard         *beatInfos // what the DC has heard from each node
 	joinChecker   *joinChecker
 	probation     probation
-	withholdLease func(node string) (release func()) // keeps a node from getting a lease
-	suspects      func() []string
-}
-
-// responds reports whether a node is online, and not known to be silent.
-func (h *host) responds(r command.NodeRecord) bool {
-	return r.Online && !slices.Contains(h.suspects(), r.Name)
+	withholdLease func(node string) (release func()) // keeps a node from renewing its right to run resources
+	suspects      func() []string                    // the nodes that are silent, but not yet lost
 }
 
 func (h *host) DC() (name string, here bool) {
-	d := h.store.DC()
-	return d.Leader, d.Active && !d.Apart
+	dc := h.store.DC()
+	return dc.Leader, leadsSharedLog(dc)
 }
+
+// leadsSharedLog reports whether this node is the DC of the whole cluster. A machine of a two-node cluster that has
+// lost its peer is DC only of a private copy of the CIB, and cannot change the members.
+func leadsSharedLog(dc store.DC) bool { return dc.Active && !dc.Apart }
 
 func (h *host) Waiting() error { return refuseWaiting(h.mode()) }
 
-// Members implements cluster.Host. A node that was just started does not know the members before a DC has sent it the log;
-// Members waits for that.
+func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx) }
+
+func (h *host) Stop(cause string) { h.departure.stopDaemon(cause) }
+
+func (h *host) CIB(ctx context.Context) ([]byte, error) {
+	reply, err := h.documents.currentCIB(ctx)
+	return []byte(reply.XML), err
+}
+
+// Members lists the members by name. A node that was just started waits until a DC has sent it the log.
 func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, dcWait, errNoDC)
 	defer cancel()
-	s, err := h.store.WaitIndex(ctx, 1)
+	const firstIndex = 1
+	snap, err := h.store.WaitIndex(ctx, firstIndex)
 	if err != nil {
-		return nil, &api.Error{Code: api.CodeNoDC, Message: "this node has no information about the cluster yet: " + cmp.Or(context.Cause(ctx), err).Error()}
+		cause := cmp.Or(context.Cause(ctx), err)
+		return nil, apiErrorf(api.CodeNoDC, "this node has no information about the cluster yet: %v", cause)
 	}
-	c, servers := s.CIB, h.store.Servers()
-	var out []cluster.Member
-	for e := range command.ClusterNodes(c) {
-		m := cluster.Member{Name: e.Get("uname"), Witness: command.IsWitness(e)}
-		for _, s := range servers {
-			if s.Node == m.Name {
-				m.Addr, m.RaftID = s.Addr, s.ID
-				m.Voter, m.Auxiliary = s.Voter, s.Auxiliary
+	servers := h.store.Servers()
+	var members []cluster.Member
+	for node := range command.ClusterNodes(snap.CIB) {
+		member := cluster.Member{Name: node.Get("uname"), Witness: command.IsWitness(node)}
+		for _, server := range servers {
+			if server.Node == member.Name {
+				member.Addr, member.RaftID = server.Addr, server.ID
+				member.Voter, member.Auxiliary = server.Voter, server.Auxiliary
 			}
 		}
-		m.Online = h.responds(command.RecordOf(c, m.Name))
-		out = append(out, m)
+		member.Online = h.responds(command.RecordOf(snap.CIB, member.Name))
+		members = append(members, member)
 	}
-	slices.SortFunc(out, func(a, b cluster.Member) int { return strings.Compare(a.Name, b.Name) })
-	return out, nil
+	slices.SortFunc(members, func(a, b cluster.Member) int { return strings.Compare(a.Name, b.Name) })
+	return members, nil
 }
 
-func (h *host) CIB(ctx context.Context) ([]byte, error) {
-	r, err := h.documents.CIB(ctx, false)
-	return []byte(r.XML), err
+// responds reports whether a node is online, and not known to be silent.
+func (h *host) responds(record command.NodeRecord) bool {
+	return record.Online && !slices.Contains(h.suspects(), record.Name)
+}
+
+// Admit adds a joining node (the entrant) to the CIB and to raft. It gets its vote later, from keepVoters.
+func (h *host) Admit(ctx context.Context, entrant cluster.Entrant) error {
+	asMember := store.Server{
+		ID: entrant.RaftID, Node: entrant.Name, Addr: entrant.Addr, Auxiliary: h.store.IsAuxiliary(entrant.Name),
+	}
+	if slices.Contains(h.store.Servers(), asMember) {
+		return nil // nodes without a vote repeat the request, to check that they are still members
+	}
+	if err := h.refuseUnfitThirdNode(ctx, entrant); err != nil {
+		return err
+	}
+	return h.enrol(ctx, entrant)
+}
+
+// enrol adds a node to the CIB first, so that the DC knows the node when that asks for the right to run resources.
+func (h *host) enrol(ctx context.Context, entrant cluster.Entrant) error {
+	if err := h.putInCIB(ctx, entrant); err != nil {
+		return err
+	}
+	return h.addToRaft(ctx, entrant)
+}
+
+// addToRaft adds a node without a vote. A node that has lost its store has a new raft id, so the old one is removed.
+func (h *host) addToRaft(ctx context.Context, entrant cluster.Entrant) error {
+	add := h.store.AddNonvoter
+	if h.store.IsAuxiliary(entrant.Name) { // read before the removal, which would lose that mark
+		add = h.store.AddAuxiliary
+	}
+	for _, server := range h.store.Servers() {
+		if server.Node == entrant.Name && server.ID != entrant.RaftID {
+			if err := h.store.Remove(ctx, server.ID); err != nil {
+				return err
+			}
+		}
+	}
+	return add(ctx, entrant.RaftID, entrant.Addr)
+}
+
+// putInCIB adds a node to the CIB, or changes whether it is a witness. A witness is always in standby and never probed.
+func (h *host) putInCIB(ctx context.Context, entrant cluster.Entrant) error {
+	for {
+		current := h.cib()
+		op, needed := command.AddNode(current, entrant.Name, entrant.Witness)
+		if !needed {
+			return nil
+		}
+		entry := h.gateway.entry(command.KindCIB)
+		entry.Client = "crm cluster join"
+		entry.Change = &command.Change{Expected: new(current.Version()), Ops: []command.Op{op}}
+		result, err := h.gateway.propose(ctx, entry)
+		if err != nil {
+			return err
+		}
+		if result.Reply.Code == api.CodeOld {
+			continue // the CIB was changed in the meantime, and the node's id may be in use now
+		}
+		return result.Reply.Err()
+	}
 }
 
 // Drain moves all resources away and gives up the vote, before this node is removed. stay undoes that.
@@ -99,115 +175,56 @@ func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 	return stay, nil
 }
 
-func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx) }
-
-func (h *host) Stop(cause string) { h.departure.stopDaemon(cause) }
-
-func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
-	unchanged := store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr, Auxiliary: h.store.IsAuxiliary(e.Name)}
-	if slices.Contains(h.store.Servers(), unchanged) {
-		return nil // already a member: nodes without a vote repeat the request to check that
-	}
-	if err := h.refuseUnfitThirdNode(ctx, e); err != nil {
-		return err
-	}
-	return h.enrol(ctx, e)
-}
-
-// enrol adds a node first to the CIB, so that the DC knows it when it asks for a lease, and then to raft.
-func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
-	if err := h.putInCIB(ctx, e); err != nil {
-		return err
-	}
-	add := h.store.AddNonvoter
-	if h.store.IsAuxiliary(e.Name) {
-		add = h.store.AddAuxiliary
-	}
-	for _, s := range h.store.Servers() {
-		if s.Node == e.Name && s.ID != e.RaftID {
-			if err := h.store.Remove(ctx, s.ID); err != nil {
-				return err
-			}
-		}
-	}
-	return add(ctx, e.RaftID, e.Addr)
-}
-
-// putInCIB adds a node to the CIB, or changes whether it is a witness. A witness never runs anything: it is always in
-// standby and is not probed.
-func (h *host) putInCIB(ctx context.Context, e cluster.Entrant) error {
-	for {
-		c := h.cib()
-		op, needed := command.AddNode(c, e.Name, e.Witness)
-		if !needed {
-			return nil
-		}
-		v := c.Version()
-		entry := h.gateway.entry(command.KindCIB)
-		entry.Client = "crm cluster join"
-		entry.Change = &command.Change{Expected: &v, Ops: []command.Op{op}}
-		p, err := h.gateway.propose(ctx, entry)
-		if err != nil {
-			return err
-		}
-		if p.Reply.Code == api.CodeOld {
-			continue // the CIB was changed in the meantime; the id may be in use now
-		}
-		return p.Reply.Err()
-	}
-}
-
-// markWitness keeps the CIB in line with this node's systole.conf on whether the node is a witness. It removes only the
-// attributes that [command.AsWitness] has added, not an administrator's.
-func (h *host) markWitness(ctx context.Context) {
-	for wake.Next(ctx, voterInterval) {
-		changed := h.store.Snapshot().Next
-		if h.isWronglyMarked() {
-			_ = h.putInCIB(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
-		} else {
-			wake.On(ctx, changed)
-		}
-	}
-}
-
-func (h *host) isWronglyMarked() bool {
-	for e := range h.cib().Section("nodes").Each("node") {
-		differs := e.Get("uname") == h.name && command.IsWitness(e) != h.witness
-		if differs && (h.witness || command.MadeWitness(e)) {
-			return true
-		}
-	}
-	return false
-}
-
 // Remove deletes a node from raft, and then from the CIB.
 func (h *host) Remove(ctx context.Context, name string) error {
-	for _, s := range h.store.Servers() {
-		if s.Node == name {
-			if err := h.store.Remove(ctx, s.ID); err != nil {
+	for _, server := range h.store.Servers() {
+		if server.Node == name {
+			if err := h.store.Remove(ctx, server.ID); err != nil {
 				return refusedVote(err)
 			}
 		}
 	}
-	e := h.gateway.entry(command.KindCIB)
-	e.Client = "crm cluster remove"
-	e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpDelete, XPath: fmt.Sprintf("/cib/configuration/nodes/node[@uname='%s']", name)}}}
-	forget := h.gateway.entry(command.KindNode)
-	forget.Node = &command.Node{Name: name, Forget: true}
-	for _, entry := range []command.Entry{e, forget} {
+	xpath := fmt.Sprintf("/cib/configuration/nodes/node[@uname='%s']", name)
+	fromConfiguration := h.gateway.entry(command.KindCIB)
+	fromConfiguration.Client = "crm cluster remove"
+	fromConfiguration.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpDelete, XPath: xpath}}}
+	fromStatus := h.gateway.entry(command.KindNode)
+	fromStatus.Node = &command.Node{Name: name, Forget: true}
+	for _, entry := range []command.Entry{fromConfiguration, fromStatus} {
 		reply, err := h.store.Propose(ctx, entry)
 		if err != nil {
 			return err
 		}
-		if err := reply.Err(); err != nil && reply.Code != exit.NoSuch {
+		wasGoneAlready := reply.Code == exit.NoSuch
+		if err := reply.Err(); err != nil && !wasGoneAlready {
 			return err
 		}
 	}
 	return nil
 }
 
-// keepMembers adds nodes to the CIB that have a copy of the log and are missing there. Only the DC calls it.
-func (h *host) keepMembers(ctx context.Context) {
+// keepVoters gives nodes a vote or takes it away, whenever this node is DC. It runs until ctx is done.
+func (h *host) keepVoters(ctx context.Context) {
+	for wake.Next(ctx, voterInterval) {
+		if dc := h.store.DC(); !leadsSharedLog(dc) {
+			wake.On(ctx, dc.Next)
+			continue
+		}
+		heard := h.heard.all()
+		if heard == nil { // this DC has not begun to watch the nodes yet
+			continue
+		}
+		h.restoreMissingNodes(ctx)
+		if mustLoseOwnVote := h.voters.adjust(ctx, heard); mustLoseOwnVote {
+			h.departure.handOver(ctx) // only another DC can take it
+			continue
+		}
+		h.evictStalledJoiners(ctx, heard)
+	}
+}
+
+// restoreMissingNodes adds the nodes to the CIB that have a copy of the log, but are missing there.
+func (h *host) restoreMissingNodes(ctx context.Context) {
 	known := command.NodeNames(h.cib())
 	for _, name := range h.gateway.members() {
 		if slices.Contains(known, name) {
@@ -220,21 +237,30 @@ func (h *host) keepMembers(ctx context.Context) {
 	}
 }
 
-// keepVoters gives nodes a vote or takes it away while this node is DC.
-func (h *host) keepVoters(ctx context.Context) {
+// markWitness makes the CIB agree with systole.conf on whether this node is a witness. It runs until ctx is done.
+func (h *host) markWitness(ctx context.Context) {
 	for wake.Next(ctx, voterInterval) {
-		if dc := h.store.DC(); !dc.Active || dc.Apart {
-			select {
-			case <-ctx.Done():
-			case <-dc.Next:
-			}
-		} else if heard := h.heard.all(); heard != nil {
-			h.keepMembers(ctx)
-			if h.voters.adjust(ctx, heard) {
-				h.departure.handOver(ctx)
-				continue
-			}
-			h.evictStalledJoiners(ctx, heard)
+		changed := h.store.Snapshot().Next
+		if h.isWronglyMarked() {
+			_ = h.putInCIB(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
+		} else {
+			wake.On(ctx, changed)
 		}
 	}
+}
+
+// isWronglyMarked reports whether the CIB lacks this node's mark as a witness, or has one that should go. Only the
+// attributes that [command.AsWitness] has added may go, not an administrator's.
+func (h *host) isWronglyMarked() bool {
+	for node := range h.cib().Section("nodes").Each("node") {
+		if node.Get("uname") != h.name {
+			continue
+		}
+		lacksMark := h.witness && !command.IsWitness(node)
+		hasStaleMark := !h.witness && command.IsWitness(node) && command.MadeWitness(node)
+		if lacksMark || hasStaleMark {
+			return true
+		}
+	}
+	return false
 }

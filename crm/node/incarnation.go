@@ -5,15 +5,25 @@ import (
 	"systole/crm/node/leaseholder"
 )
 
-// nextIncarnation returns the number of this run of the daemon. It is higher than all earlier ones, even if the clock was set
-// back. The upper bits identify the boot by its time in milliseconds, and the lower [controller.RestartBits] count the runs
-// within that boot. A run adopts the running resources of an earlier run only within the same boot. outlived is the newest run
-// that this machine forgot when it was restored from a snapshot, or 0.
-func (n *Node) nextIncarnation(kept leaseholder.Saved, sameBoot bool, outlived uint64) (uint64, error) {
-	recorded := max(n.record().Incarnation, outlived)
-	if sameBoot && kept.Incarnation >= recorded {
+// This file numbers the runs of the daemon. That number is the incarnation. It is in the node's messages, so other
+// nodes can tell a restart of the daemon from a reboot, and can ignore late messages of an earlier run:
+//
+//	incarnation = boot << controller.RestartBits + restarts
+//
+// boot is the time in milliseconds at which the daemon first ran after the machine had booted, and restarts counts the
+// later runs. Only within one boot may a run adopt the running resources of an earlier one.
+
+// nextIncarnation returns the number of this run. It is higher than all earlier ones, even if the clock was set back.
+//
+// If sameBoot is true, kept is what the last run has saved in /run. forgotten is the newest run that this machine
+// forgot when it was restored from a snapshot, or 0.
+func (n *Node) nextIncarnation(kept leaseholder.Saved, sameBoot bool, forgotten uint64) (uint64, error) {
+	newestKnown := max(n.record().Incarnation, forgotten)
+	if sameBoot && kept.Incarnation >= newestKnown {
 		return kept.Incarnation + 1, nil
 	}
-	boot, err := n.store.NumberBoot(max(uint64(max(n.started.UnixMilli(), 0)), controller.Boot(recorded)+1))
+	byClock := uint64(max(n.started.UnixMilli(), 0))
+	afterLastBoot := controller.Boot(newestKnown) + 1
+	boot, err := n.store.NumberBoot(max(byClock, afterLastBoot)) // raises it above the last one on disk, and saves it
 	return boot << controller.RestartBits, err
 }

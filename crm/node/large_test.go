@@ -22,9 +22,9 @@ func TestLargeCIBIsReadUpToDate(t *testing.T) {
 		if _, err := dc.gateway.proposeUntilDone(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
-		c.until("b has a large CIB", func() bool { return large(b.CIB()) })
+		c.until("b has a large CIB", func() bool { return isLarge(b.CIB()) })
 		dc.change(t, create(quick("newest")))
-		if r, err := b.Backend().CIB(t.Context(), false); err != nil || !strings.Contains(r.XML, "newest") || !large(b.CIB()) {
+		if r, err := b.Backend().CIB(t.Context(), false); err != nil || !strings.Contains(r.XML, "newest") || !isLarge(b.CIB()) {
 			t.Errorf("read version %s, error %v; the DC has %v", r.Version, err, dc.CIB().Version())
 		}
 	})

@@ -200,7 +200,7 @@ func TestOrdersGoTogether(t *testing.T) {
 	}
 	close(ended)
 	end()
-	d.wait.Wait()
+	d.workers.Wait()
 	srv.Close()
 	silent.Close()
 }

@@ -89,7 +89,7 @@ func TestMonitorThatWaitedForOwnStopsFindsNoFailure(t *testing.T) {
 
 func TestWhichOrdersAreWithdrawn(t *testing.T) {
 	var r route
-	r.validFrom.Store(5)
+	r.firstValidTransition.Store(5)
 	order := func(transition int, a resources.Action, interval time.Duration) orderMessage {
 		return orderMessage{Transition: transition, Op: resources.Op{Action: a, Interval: interval}}
 	}
@@ -105,7 +105,7 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 		"a notification":                {pendingOrder{orderMessage: order(4, resources.ActionNotify, 0)}, false},
 		"a shutdown":                    {pendingOrder{orderMessage: orderMessage{Transition: 4, Shutdown: true}}, false},
 		"a start of the next plan":      {pendingOrder{orderMessage: order(5, resources.ActionStart, 0)}, false},
-		"a start that may have arrived": {pendingOrder{orderMessage: order(4, resources.ActionStart, 0), unanswered: true}, false},
+		"a start that may have arrived": {pendingOrder{orderMessage: order(4, resources.ActionStart, 0), mayHaveArrived: true}, false},
 	} {
 		if got := r.withdraws(&c.parcel); got != c.want {
 			t.Errorf("%s: withdrawn is %v", name, got)
@@ -123,7 +123,7 @@ func TestUnansweredOrderIsNotWithdrawn(t *testing.T) {
 	again := c.send(t.Context(), "b", []*pendingOrder{start})
 
 	var r route
-	r.validFrom.Store(5)
+	r.firstValidTransition.Store(5)
 	if left := c.dropWithdrawn(&r, again); len(left) != 1 {
 		t.Errorf("%d orders are sent again, want the start", len(left))
 	}

@@ -873,7 +873,7 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 		{"cut cable", " responded again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
 		{"on request", " rebooted and came back before the fence device answered", func(c *testCluster, b *testNode) {
 			dc := c.dc()
-			dc.driver.fence(controller.Fence{Target: b.name, Action: "reboot"})
+			dc.driver.beginFencing(controller.Fence{Target: b.name, Action: "reboot"})
 			time.Sleep(100 * time.Millisecond)
 			b.powerOff()
 		}, true},

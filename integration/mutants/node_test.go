@@ -20,7 +20,7 @@ var nodeMutants = []mutant{
 	{name: "a lapsed DC fences at once", test: "crm/node.TestLapsedDCAsksAgain",
 		edits: []edit{{"crm/control/controller/fencedelay.go", "!c.silenceIsAmbiguous(p.Target, h)", "true"}}},
 	{name: "a lapsed DC forgets its grants", test: "crm/node.TestLapsedDCCountsItsOwnGrants", edits: []edit{
-		{"crm/node/heartbeater.go", "if h.term == h.dc.Term {\n\t\t// The DC lease had",
+		{"crm/node/dcterm.go", "if h.term == h.dc.Term {\n\t\t// The DC lease had",
 			"if false {\n\t\t// The DC lease had"},
 	}},
 }
