@@ -128,10 +128,6 @@ func (r Report) Replaced() bool {
 	return false
 }
 
-// EitherMayTakeOver reports whether the two are cut off from each other, and the options let a machine take over
-// without proof. Both may then hold the same address.
-func (r Report) EitherMayTakeOver() bool { return r.State.Disconnected() && r.Facts.Takeover > Nothing }
-
 // PeerKeepsServices reports whether the peer's heartbeats report active services, and a state in which it gives none of
 // them up.
 func (r Report) PeerKeepsServices() bool {
