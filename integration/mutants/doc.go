@@ -8,4 +8,6 @@
 //	make sim-mutants                # compiles each mutant and runs its test
 //	make sim-mutants RUN=store      # one area
 //	make sim-mutants RUN=pair/P7    # the mutants of an area whose names match
+//
+// The quick test compiles nothing. After a rename, also search the tables for the old name in the replacement texts.
 package mutants
