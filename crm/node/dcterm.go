@@ -238,7 +238,7 @@ func (h *heartbeater) controllerEvent(e lease.Event) controller.Event {
 		}
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
-		fault, _ := h.troubleOf(e.Node)
+		fault, _ := h.faultOf(e.Node)
 		if fault != "" { // log it, because the status shows it only until the repair
 			h.log.Warn("a node is not working properly", "node", e.Node, "reason", fault)
 		}

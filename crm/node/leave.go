@@ -21,8 +21,15 @@ import (
 	"systole/resources/executor"
 )
 
-// This file shuts a node down in good order: the DC moves its resources away, the node gives up its vote and the DC role, and its
-// last beats (lease requests) say that it leaves. Every wait here must end when the nodes that it waits for are gone.
+// This file shuts a node down in good order. The DC is the node that is elected to coordinate the cluster. A node may
+// run resources only while it has a lease, which the DC renews in answer to the node's heartbeats ("beats").
+//
+//  1. The node asks the DC to move its resources away, and waits for the DC's order to leave. Without a DC, it stops
+//     the resources itself.
+//  2. It gives up its raft vote, and the DC role if it has that.
+//  3. Its last beats say that it leaves, so that the DC does not take its silence for a failure.
+//
+// Every wait here must end when the nodes that it waits for are gone.
 
 const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
@@ -46,179 +53,186 @@ const (
 	stageAnnounced       // its beats say that it leaves
 )
 
-// departure ends this run of the daemon in good order: the node leaves the cluster, or the daemon restarts (restart.go).
+// departure ends this run of the daemon in good order. Either the node leaves, or the daemon restarts (restart.go).
 type departure struct {
 	name    string
-	started time.Time
+	started time.Time // when the daemon started
 	timing  lease.Timing
 	clock   lease.Clock
 	log     *slog.Logger
 	store   departureStore
-	cib     func() *cib.CIB
+	cib     func() *cib.CIB // this node's copy of the replicated configuration and status
 	mode    func() pair.Mode
 
-	voters  *voterManager
-	vote    vote
-	gateway *gateway
-	exec    *executor.Executor
-	permit  *leaseholder.Permit
-	heard   *beatInfos
-	strays  strays
+	voters   *voterManager
+	pairVote pairVote // this machine's vote in a two-node cluster (a pair)
+	gateway  *gateway
+	exec     *executor.Executor
+	permit   *leaseholder.Permit // this node's lease
+	heard    *beatInfos          // what the other nodes' beats say, if this node is the DC
+	strays   strays              // the resources that run here without the DC's knowledge
 
-	beatNow    chan struct{}      // makes the heartbeater send a beat at once
-	stopDaemon func(cause string) // Config.Stop
-	show       func(text string)  // Config.Waiting
+	beatNow     chan struct{}      // makes the heartbeater send a beat at once
+	stopDaemon  func(cause string) // Config.Stop
+	showWaiting func(text string)  // Config.Waiting
 
 	stage        atomic.Int32
-	restartPause atomic.Int64  // the restart grant that this node asks for, in nanoseconds
-	ordered      chan struct{} // the DC has moved everything away and orders this node to leave
-	dismissed    chan struct{} // the DC orders this node to leave, although it has not asked to
+	restartPause atomic.Int64 // the time that the beats ask for to restart the daemon, in nanoseconds
+
+	orderedToLeave chan struct{} // signals that the DC has moved everything away, and orders this node to leave
+	orderedUnasked chan struct{} // signals such an order that this node has not asked for
 }
 
 func (d *departure) inStage(s stage) bool { return stage(d.stage.Load()) == s }
 func (d *departure) enter(s stage)        { d.stage.Store(int32(s)) }
 
-// Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node announces that
-// it leaves. Without a DC it stops everything itself. The caller must cancel Run's context afterwards.
+// Leave takes this node out of the cluster in good order. The caller must cancel Run's context afterwards.
 func (d *departure) Leave(ctx context.Context) error {
-	d.exec.Loaded(ctx) // before that, nothing seems to run here
-	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
-	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
+	d.exec.Loaded(ctx) // wait for the executor's saved state: before that, nothing seems to run here
+	drainCtx, cancel := context.WithTimeoutCause(ctx, optionsOf(d.cib()).Span("shutdown-escalation"),
+		errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
 	defer cancel()
-	if optionsOf(d.cib()).Maintenance() && d.permit.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
-		return d.leaveRunning(ctx)
+
+	maintenanceInEffect := optionsOf(d.cib()).Maintenance() && d.permit.Policy() == lease.PolicyIgnore
+	if maintenanceInEffect && len(d.exec.Active()) > 0 {
+		return d.leaveResourcesRunning(ctx)
 	}
-	quiet := d.remind(bounded)
-	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.hasLostDC() })
-	quiet()
+
+	stopReminders := d.startReminders(drainCtx)
+	_, err := d.drain(drainCtx, func() bool { return d.idleWithoutLease() || d.hasLostDC() })
+	stopReminders()
 	if err != nil {
 		d.log.Warn("this node is now stopping its resources itself", "cause", err)
-		return d.stopAlone(context.WithoutCancel(ctx))
+		return d.leaveWithoutDC(context.WithoutCancel(ctx))
 	}
+
 	if err := d.strays.stop(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
+	if len(d.exec.Active()) > 0 {
+		// Only unmanaged resources are left. The kernel must not block their addresses when the lease ends.
 		d.permit.ReleaseGuard()
 	}
-	d.passVote(ctx)
+	d.awaitVotePassedOn(ctx)
 	return d.announceLeaving(ctx)
 }
 
-// resign gives this machine's vote to its peer, in a two-node cluster. A DC hands its role over first; otherwise its lease would
-// end before the peer may lead. Call it only after the stops: the DC assumes that a silent machine without a vote runs nothing.
-func (d *departure) resign(ctx context.Context) {
-	if d.mode().SurvivesOneLoss {
-		d.handOver(ctx)
-	}
-	d.vote.Resign(ctx)
-}
-
-// passVote waits until the DC has given this node's vote to a node that has none, if there is one.
-func (d *departure) passVote(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, voteWait)
-	defer cancel()
-	d.gateway.awaitOwnWrites(ctx) // the order to leave may have overtaken this node's own request
-	for d.store.Voters().Has(d.name) && d.permit.Remaining() > 0 {
-		change, due := d.voters.expected()
-		if change.ID == d.store.ID() {
-			d.handOver(ctx)
-		}
-		if !due || !wake.Sleep(ctx, leavePoll) {
-			return
-		}
-	}
-}
-
-// remind reports now and again which resources keep this node from leaving before ctx's deadline, until quiet is called.
-func (d *departure) remind(ctx context.Context) (quiet func()) {
-	deadline, _ := ctx.Deadline()
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for pause := firstReminder; wake.Sleep(ctx, pause); pause = nextReminder {
-			var ids []string
-			for _, a := range d.exec.Active() {
-				ids = append(ids, a.ID)
-			}
-			text := ""
-			if len(ids) > 0 {
-				text = fmt.Sprintf(`this node is leaving and is waiting for the cluster to stop %s. "crm explain RESOURCE" shows why a resource is still running. `+
-					`If the resource is unmanaged, run "crm resource manage RESOURCE"; if it is blocked, run "crm resource cleanup RESOURCE". If the resources have not stopped within %v, this node will stop them itself`,
-					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
-				d.log.Log(ctx, events.LevelNotable, text)
-			}
-			d.show(text)
-		}
-		d.show("")
-	}()
-	return func() { cancel(); <-done }
-}
-
-// leaveRunning prepares the end of the daemon while the cluster is in maintenance: all resources go on running. The DC
-// must not learn that this node leaves, because it would then take the resources for stopped. So the node counts as
-// lost without proof until the daemon is back.
-func (d *departure) leaveRunning(ctx context.Context) error {
-	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; the cluster will manage them again when the daemon is back")
+// leaveResourcesRunning prepares the end of the daemon while the cluster is in maintenance. The node does not announce
+// that it leaves, because the DC would then take the resources for stopped. So until the daemon is back, the node
+// counts as lost, with resources that may still run.
+func (d *departure) leaveResourcesRunning(ctx context.Context) error {
+	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; " +
+		"the cluster will manage them again when the daemon is back")
 	d.deliverResults(ctx)
 	d.resign(ctx)
 	d.handOver(ctx)
 	return nil
 }
 
-// drain asks the DC to move all resources to other nodes and returns when that is done. It fails as soon as noDC says
-// so. Call stay if the node does not leave after all.
-func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), err error) {
-	if noDC() {
+// leaveWithoutDC stops everything on this node, and then leaves.
+func (d *departure) leaveWithoutDC(ctx context.Context) error {
+	if err := d.exec.StopAll(ctx, "the daemon is leaving"); err != nil {
+		return fmt.Errorf("could not stop all resources on %s: %w", d.name, err)
+	}
+	return d.announceLeaving(ctx)
+}
+
+// drain asks the DC to move all resources to other nodes, and returns when that is done. It fails as soon as dcIsGone
+// returns true. Call stay if the node does not leave after all.
+func (d *departure) drain(ctx context.Context, dcIsGone func() bool) (stay func(), err error) {
+	if dcIsGone() {
 		return func() {}, errNoDC
 	}
 	select {
-	case <-d.ordered: // left over from an earlier attempt
+	case <-d.orderedToLeave: // discard an order that is left over from an earlier attempt
 	default:
 	}
 	d.enter(stageDraining)
-	stay = func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
-		defer cancel()
-		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
-			d.log.Warn("this node has cancelled its shutdown, but could not notify the DC; run \"crm node ready\"", "err", err)
-		}
-		d.enter(stageStaying)
-		d.vote.Stay()
-	}
-	if d.mode().SurvivesOneLoss { // now, so that the role does not change hands while the resources start
+	stay = func() { d.cancelDrain(context.WithoutCancel(ctx)) }
+	if d.mode().SurvivesOneLoss {
+		// In a healthy pair, hand over now, so that the DC does not change while the resources start on the peer.
 		d.handOver(ctx)
 	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")
-	heard, end := cancelWhen(ctx, noDC)
-	defer end()
-	return stay, d.awaitOrder(heard)
+	waitCtx, cancel := cancelWhen(ctx, dcIsGone)
+	defer cancel()
+	return stay, d.awaitOrderToLeave(waitCtx)
 }
 
-// awaitOrder keeps this node's request to leave in the CIB until the DC orders it to. Asking once is not enough: the DC deletes
-// the request when it first hears this run of the daemon, and with all other attributes if it takes the node for lost.
-func (d *departure) awaitOrder(ctx context.Context) error {
-	for asked := false; ; asked = true {
-		s := d.gateway.awaitOwnWrites(ctx)
-		if _, requested := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !requested || !asked {
-			asking, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
-			err := d.gateway.askToShutDown(asking, d.name)
+// cancelDrain withdraws this node's request to leave.
+func (d *departure) cancelDrain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*d.timing.DetectWithin)
+	defer cancel()
+	if err := d.gateway.withdrawShutdown(ctx, d.name); err != nil {
+		d.log.Warn("this node has cancelled its shutdown, but could not notify the DC; run \"crm node ready\"",
+			"err", err)
+	}
+	d.enter(stageStaying)
+	d.pairVote.Stay()
+}
+
+// awaitOrderToLeave keeps this node's request to leave in the CIB until the DC answers it with an order. Asking once is
+// not enough: the DC deletes the request when it first hears this run of the daemon, or takes the node for lost.
+func (d *departure) awaitOrderToLeave(ctx context.Context) error {
+	for isFirstRound := true; ; isFirstRound = false {
+		snapshot := d.gateway.awaitOwnWrites(ctx)
+		_, requestIsInCIB := attributesOf(snapshot.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]
+		if isFirstRound || !requestIsInCIB {
+			askCtx, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
+			err := d.gateway.askToShutDown(askCtx, d.name)
 			cancel()
 			if err != nil {
 				return err
 			}
 		}
 		select {
-		case <-d.ordered:
-			wake.Nudge(d.ordered) // another request to leave may wait for the same order
+		case <-d.orderedToLeave:
+			wake.Nudge(d.orderedToLeave) // put the signal back: another caller may be waiting for the same order
 			return nil
-		case <-s.Next:
-			wake.Sleep(ctx, leavePoll) // avoid a busy loop with a DC that counts this node as gone and deletes each request
+		case <-snapshot.Next:
+			// Avoid a busy loop with a DC that counts this node as gone, and deletes each request.
+			wake.Sleep(ctx, leavePoll)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// startReminders reports now and again which resources keep this node from leaving, until stop is called. The deadline
+// of ctx is the time at which the node will stop them itself.
+func (d *departure) startReminders(ctx context.Context) (stop func()) {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for pause := firstReminder; wake.Sleep(ctx, pause); pause = nextReminder {
+			text := d.reminder(deadline)
+			if text != "" {
+				d.log.Log(ctx, events.LevelNotable, text)
+			}
+			d.showWaiting(text)
+		}
+		d.showWaiting("")
+	}()
+	return func() { cancel(); <-done }
+}
+
+// reminder returns the message about the resources that still run here; "" if there are none.
+func (d *departure) reminder(deadline time.Time) string {
+	var ids []string
+	for _, resource := range d.exec.Active() {
+		ids = append(ids, resource.ID)
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`this node is leaving and is waiting for the cluster to stop %s. `+
+		`"crm explain RESOURCE" shows why a resource is still running. `+
+		`If the resource is unmanaged, run "crm resource manage RESOURCE"; `+
+		`if it is blocked, run "crm resource cleanup RESOURCE". `+
+		`If the resources have not stopped within %v, this node will stop them itself`,
+		strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
 }
 
 // idleWithoutLease reports whether this node has neither a lease nor an active resource.
@@ -226,43 +240,40 @@ func (d *departure) idleWithoutLease() bool {
 	return d.permit.Remaining() == 0 && len(d.exec.Active()) == 0
 }
 
-// hasLostDC reports whether this node has been without a lease for longer than an election takes. A daemon that has just been started
-// has more time to get its first one.
+// hasLostDC reports whether this node has been without a lease for longer than the election of a DC takes.
 func (d *departure) hasLostDC() bool {
-	span := d.timing.DetectWithin
-	return d.clock() >= d.permit.End()+2*span && time.Since(d.started) >= 10*span
+	electionIsOverdue := d.clock() >= d.permit.End()+2*d.timing.DetectWithin
+	hadTimeForFirstLease := time.Since(d.started) >= 10*d.timing.DetectWithin
+	return electionIsOverdue && hadTimeForFirstLease
 }
 
-// cancelWhen returns a context that is cancelled with errNoDC as soon as gone returns true.
-func cancelWhen(ctx context.Context, gone func() bool) (context.Context, func()) {
+// cancelWhen returns a context that is cancelled with errNoDC as soon as dcIsGone returns true.
+func cancelWhen(ctx context.Context, dcIsGone func() bool) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		wake.Until(ctx, leavePoll, gone)
+		wake.Until(ctx, leavePoll, dcIsGone)
 		cancel(errNoDC)
 	}()
 	return ctx, func() { cancel(nil) }
 }
 
-// deliverResults waits a moment until the log has the results of all operations, if there is a leader who could write them.
-func (d *departure) deliverResults(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
+// awaitVotePassedOn waits until the DC has given this node's vote to a node that has none, if there is such a node.
+func (d *departure) awaitVotePassedOn(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
-	ctx, end := cancelWhen(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
-	defer end()
-	if err := d.exec.Settled(ctx); err != nil {
-		d.log.Warn("the results of some operations may not be recorded", "err", err)
+	d.gateway.awaitOwnWrites(ctx) // the order to leave may have arrived before this node's CIB shows its own request
+	for d.store.Voters().Has(d.name) && d.permit.Remaining() > 0 {
+		change, isDue := d.voters.expectedChange()
+		if change.ID == d.store.ID() { // a DC does not take its own vote away
+			d.handOver(ctx)
+		}
+		if !isDue || !wake.Sleep(ctx, leavePoll) {
+			return
+		}
 	}
 }
 
-// stopAlone stops everything on this node without the DC.
-func (d *departure) stopAlone(ctx context.Context) error {
-	if err := d.exec.StopAll(ctx, "the daemon is leaving"); err != nil {
-		return fmt.Errorf("could not stop all resources on %s: %w", d.name, err)
-	}
-	return d.announceLeaving(ctx)
-}
-
-// announceLeaving gives up the DC's role, if this node has it, and announces that it leaves.
+// announceLeaving gives up this node's roles, and sends the beats that say that it leaves.
 func (d *departure) announceLeaving(ctx context.Context) error {
 	d.deliverResults(ctx)
 	d.resign(ctx)
@@ -277,9 +288,33 @@ func (d *departure) announceLeaving(ctx context.Context) error {
 	return nil
 }
 
-// handOver gives leadership to another voter, if this node has it and there is one.
+// deliverResults waits a moment until the replicated log has the results of all operations. It gives up early if there
+// is no leader that could write them.
+func (d *departure) deliverResults(ctx context.Context) {
+	ctx, cancelTimeout := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
+	defer cancelTimeout()
+	ctx, cancel := cancelWhen(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
+	defer cancel()
+	if err := d.exec.Settled(ctx); err != nil {
+		d.log.Warn("the results of some operations may not be recorded", "err", err)
+	}
+}
+
+// resign gives up this machine's vote in a pair, so that the peer can go on alone. Call it only after the resources
+// have stopped, because the DC assumes that a silent machine without a vote runs nothing.
+func (d *departure) resign(ctx context.Context) {
+	if d.mode().SurvivesOneLoss {
+		// In a healthy pair, hand over first. Otherwise this node's lease would end before the peer may lead.
+		d.handOver(ctx)
+	}
+	d.pairVote.Resign(ctx)
+}
+
+// handOver gives the DC role to another voter, if this node has the role and another voter can take it.
 func (d *departure) handOver(ctx context.Context) {
-	if dc := d.store.DC(); !dc.Active || dc.Apart || d.store.OnlyVoter() {
+	leadership := d.store.DC()
+	leadsOthers := leadership.Active && !leadership.Apart // Apart: it has lost its peer, and leads only itself
+	if !leadsOthers || d.store.OnlyVoter() {
 		return
 	}
 	if err := d.store.HandOver(ctx); err != nil {
@@ -287,11 +322,11 @@ func (d *departure) handOver(ctx context.Context) {
 	}
 }
 
-// shutdownOrdered is called when the DC has moved everything away and orders this node to leave.
+// shutdownOrdered is called when the DC has moved everything away, and orders this node to leave.
 func (d *departure) shutdownOrdered() {
-	wake.Nudge(d.ordered)
+	wake.Nudge(d.orderedToLeave)
 	if d.inStage(stageStaying) {
-		wake.Nudge(d.dismissed)
+		wake.Nudge(d.orderedUnasked)
 	}
 }
 
@@ -300,7 +335,7 @@ func (d *departure) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-d.dismissed:
+	case <-d.orderedUnasked:
 	}
 	if d.mode().Paired {
 		d.announceLeaving(ctx)
@@ -308,14 +343,20 @@ func (d *departure) run(ctx context.Context) {
 	d.stopDaemon("the DC ordered this node to shut down")
 }
 
-// askToShutDown asks the DC to move all resources away from a node and to end its daemon.
-func (g *gateway) askToShutDown(ctx context.Context, name string) error {
-	return g.setShutdown(ctx, name, strconv.FormatInt(time.Now().Unix(), 10))
+// askToShutDown asks the DC to move all resources away from a node, and to end its daemon. The request is the node
+// attribute "shutdown", whose value is the time of the request.
+func (g *gateway) askToShutDown(ctx context.Context, node string) error {
+	now := strconv.FormatInt(time.Now().Unix(), 10)
+	return g.commitAttribute(ctx, node, command.AttrChange{Name: "shutdown", Value: now})
 }
 
-func (g *gateway) setShutdown(ctx context.Context, name, since string) error {
-	e := g.entry(command.KindAttrs)
-	e.Attrs = &command.Attrs{Node: name, Changes: []command.AttrChange{{Name: "shutdown", Value: since, Delete: since == ""}}}
-	_, err := g.proposeUntilDone(ctx, e)
+func (g *gateway) withdrawShutdown(ctx context.Context, node string) error {
+	return g.commitAttribute(ctx, node, command.AttrChange{Name: "shutdown", Delete: true})
+}
+
+func (g *gateway) commitAttribute(ctx context.Context, node string, change command.AttrChange) error {
+	entry := g.entry(command.KindAttrs)
+	entry.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{change}}
+	_, err := g.proposeUntilDone(ctx, entry)
 	return err
 }

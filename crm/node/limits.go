@@ -14,10 +14,12 @@ import (
 	"systole/crm/control/sizelimit"
 )
 
-// This file refuses configuration changes that are too large or unsafe, before the node proposes them.
+// This file refuses configuration changes that are too large or unsafe, before the node proposes them to the replicated
+// log. Every node would have to apply such a change to its CIB (its copy of the configuration and status). So a large
+// change first gets a trial on this node's copy alone.
 
-// A change below both of these sizes is proposed without a trial, which takes longer the larger the configuration is. So a
-// resource can still be stopped when the configuration has reached its largest size.
+// A change below both of these sizes is proposed without a trial, which takes longer the larger the configuration is.
+// So a resource can still be stopped when the configuration has reached its largest size.
 const (
 	smallChangeBytes      = 64 << 10
 	smallChangeOperations = 8
@@ -25,82 +27,91 @@ const (
 
 // needsTrial reports whether a change could exceed a limit, or keep the nodes busy for long.
 func needsTrial(before *cib.CIB, change *command.Change) bool {
-	size, resources := 0, 0
+	size, newResources := 0, 0
 	for _, op := range change.Ops {
 		size += len(op.Data)
-		resources += strings.Count(op.Data, "<primitive")
+		newResources += strings.Count(op.Data, "<primitive") // at most; some may replace existing ones
 	}
 	if size >= smallChangeBytes || len(change.Ops) >= smallChangeOperations {
 		return true
 	}
-	return resources > 0 && resources+cib.CountResources(before.Root()) > sizelimit.MaxResources
+	return newResources > 0 && newResources+cib.CountResources(before.Root()) > sizelimit.MaxResources
 }
 
-// trial tries a large change on this node's copy of the CIB, so that the other nodes never work on one that is refused.
-// refusal has a code if the CIB refuses the change. The error means that it exceeds a limit, or that the client has left.
-func (d *documents) trial(ctx context.Context, e command.Entry) (refusal command.Reply, err error) {
-	tried := d.cib()
-	if !needsTrial(tried, e.Change) {
+// trial tries a large change on this node's copy of the CIB. The change may be proposed if the reply's code is exit.OK
+// and there is no error. Another code means that the CIB refuses the change. An error means that the change exceeds a
+// limit, or that the client has left.
+func (d *documents) trial(ctx context.Context, entry command.Entry) (reply command.Reply, err error) {
+	triedOn := d.cib()
+	if !needsTrial(triedOn, entry.Change) {
 		return command.Reply{}, nil
 	}
-	refusal, err = tryWithinLimits(ctx, tried, e)
-	if err != nil || refusal.Code == exit.OK {
-		return refusal, err
+	reply, err = tryWithinLimits(ctx, triedOn, entry)
+	if err != nil || reply.Code == exit.OK {
+		return reply, err
 	}
 	if mode := d.mode(); mode.RefusesChanges || waitsAlone(mode) {
-		return command.Reply{}, nil // no other node will see the change, and proposeApart has the better answer
+		// This machine has lost its only peer. No other node will see the change, and proposeApart explains more.
+		return command.Reply{}, nil
 	}
-	// This copy may lack a committed change that the refused one builds on. Without a DC, it is the best that there is.
+	// This node's copy may lack a committed change that the refused one builds on. So try again with the newest CIB.
+	// If there is no leader to ask for that, the first answer stands.
 	if index, err := d.gateway.readIndex(ctx); err == nil {
-		if s, err := d.store.WaitIndex(ctx, index); err == nil && s.CIB != tried {
-			return tryWithinLimits(ctx, s.CIB, e)
+		if newest, err := d.store.WaitIndex(ctx, index); err == nil && newest.CIB != triedOn {
+			return tryWithinLimits(ctx, newest.CIB, entry)
 		}
-	}
-	return refusal, nil
-}
-
-// tryWithinLimits applies a change to before. It returns an error for parameters that are too long for an agent, a configuration
-// that is too large for the nodes to read in time, or operations that take longer than a commit may.
-func tryWithinLimits(ctx context.Context, before *cib.CIB, e command.Entry) (command.Reply, error) {
-	limited, cancel := context.WithTimeout(ctx, dcWait)
-	defer cancel()
-	after, reply := command.Try(limited.Err, before, e)
-	switch {
-	case ctx.Err() != nil:
-		return reply, context.Cause(ctx)
-	case reply.Code == exit.OK:
-	case limited.Err() != nil:
-		return reply, &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf("the change takes more than %v to apply: split it into smaller changes", dcWait)}
-	default:
-		return reply, nil
-	}
-	err := sizelimit.Check(before.Root(), after.Root())
-	if err == nil {
-		_, err = command.Encode(e)
-	}
-	if err != nil {
-		return reply, &api.Error{Code: api.CodeConfig, Message: err.Error()}
 	}
 	return reply, nil
 }
 
-// watchdogTooShort refuses a change that sets stonith-watchdog-timeout to less than a node's watchdog needs. The DC would
-// wait longer anyway, and nobody would know why.
-func watchdogTooShort(before *cib.CIB, e command.Entry) error {
-	const name = "stonith-watchdog-timeout"
-	if !slices.ContainsFunc(e.Change.Ops, func(op command.Op) bool { return strings.Contains(op.Data, "watchdog-timeout") }) {
+// tryWithinLimits applies a change to a copy of before. It returns an error if that takes longer than a commit may, if
+// parameters are too long for an agent, or if the configuration is too large for the nodes to read in time.
+func tryWithinLimits(ctx context.Context, before *cib.CIB, entry command.Entry) (command.Reply, error) {
+	timeLimit, cancel := context.WithTimeout(ctx, dcWait)
+	defer cancel()
+	after, reply := command.Try(timeLimit.Err, before, entry) // it gives up as soon as timeLimit.Err returns an error
+	if ctx.Err() != nil {
+		return reply, context.Cause(ctx)
+	}
+	if reply.Code != exit.OK {
+		if timeLimit.Err() != nil {
+			return reply, configError(
+				fmt.Sprintf("the change takes more than %v to apply: split it into smaller changes", dcWait))
+		}
+		return reply, nil // the CIB refuses the change, and the reply says why
+	}
+	if err := sizelimit.Check(before.Root(), after.Root()); err != nil {
+		return reply, configError(err.Error())
+	}
+	if _, err := command.Encode(entry); err != nil { // the entry is too large for the log
+		return reply, configError(err.Error())
+	}
+	return reply, nil
+}
+
+// watchdogTooShort refuses a change that sets stonith-watchdog-timeout to less than twice the timeout of a node's
+// watchdog. The cluster would wait longer than the option says anyway, and nobody would know why.
+func watchdogTooShort(before *cib.CIB, entry command.Entry) error {
+	const option = "stonith-watchdog-timeout"
+	mentionsOption := func(op command.Op) bool { return strings.Contains(op.Data, "watchdog-timeout") }
+	if !slices.ContainsFunc(entry.Change.Ops, mentionsOption) {
 		return nil
 	}
-	c, _ := command.Apply(before, e)
-	wait, err := isotime.ParseInterval(optionsOf(c).Text(name))
-	if err != nil || wait <= 0 || optionsOf(c).Text(name) == optionsOf(before).Text(name) {
+	after, _ := command.Apply(before, entry)
+	value := optionsOf(after).Text(option)
+	wait, err := isotime.ParseInterval(value)
+	isExplicitTime := err == nil && wait > 0 // 0 means off, and -1 derives the time from the watchdogs
+	if !isExplicitTime || value == optionsOf(before).Text(option) {
 		return nil
 	}
-	for _, node := range command.NodeNames(c) {
-		if own := command.RecordOf(c, node).Watchdog; wait < 2*own {
-			return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf(
-				"%s=%s is too short: the watchdog on %s requires at least %v. Increase the property's value, or set it to -1 to derive the timeout from the nodes' watchdogs", name, optionsOf(c).Text(name), node, 2*own)}
+	for _, node := range command.NodeNames(after) {
+		if required := 2 * command.RecordOf(after, node).Watchdog; wait < required {
+			return configError(fmt.Sprintf("%s=%s is too short: the watchdog on %s requires at least %v. "+
+				"Increase the property's value, or set it to -1 to derive the timeout from the nodes' watchdogs",
+				option, value, node, required))
 		}
 	}
 	return nil
 }
+
+func configError(message string) error { return &api.Error{Code: api.CodeConfig, Message: message} }

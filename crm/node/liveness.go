@@ -11,10 +11,13 @@ import (
 	"systole/crm/service/rpc"
 )
 
-// This file finds the lost nodes whose daemons are still running. Nobody may confirm that they are off, or be advised to.
+// This file finds the lost nodes whose daemons are still running. An administrator may confirm that a lost node is off,
+// and the cluster then starts its resources elsewhere. For a node that still runs, they would run twice. So such a
+// confirmation is refused, and the status must not advise it.
 
 const (
-	// confirmTimeout is how long a confirmation tries the node. It covers a lost SYN, and a port that a reload has closed.
+	// confirmTimeout is how long a node is probed before a confirmation. It covers a lost SYN, and a port that is
+	// closed while the daemon restarts.
 	confirmTimeout = 2 * time.Second
 	confirmRetry   = 200 * time.Millisecond
 )
@@ -22,9 +25,9 @@ const (
 // liveness probes lost nodes on all their links. It is safe for concurrent use.
 type liveness struct {
 	fabric       transport.Fabric
-	detectWithin time.Duration
+	detectWithin time.Duration // a node is lost after this long without a heartbeat
 
-	found atomic.Pointer[[]string] // by the last poll
+	lastPoll atomic.Pointer[[]string] // the nodes that have answered the last poll
 }
 
 // answersNow reports whether a node shows a sign of life within confirmTimeout. It does not rely on a poll.
@@ -35,32 +38,34 @@ func (l *liveness) answersNow(ctx context.Context, node string) bool {
 	return wake.Until(ctx, confirmRetry, func() bool { return transport.Alive(ctx, l.fabric, node, began) })
 }
 
-// try reports whether a node answers at once, or was heard lately. That is enough for status texts, but not for a confirmation.
-func (l *liveness) try(ctx context.Context, node string) bool {
-	ctx, cancel := context.WithTimeout(ctx, announceEvery)
+// seemsAlive reports whether a node answers at once, or was heard a moment ago. That is enough for the status, but not
+// for a confirmation.
+func (l *liveness) seemsAlive(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, announceEvery) // the interval of the loop that polls
 	defer cancel()
-	lately := time.Now().Add(-l.detectWithin / 2) // the last beat of a node that has just been lost is older
-	return transport.Alive(ctx, l.fabric, node, lately)
+	heardSince := time.Now().Add(-l.detectWithin / 2) // the last heartbeat of a node that has just been lost is older
+	return transport.Alive(ctx, l.fabric, node, heardSince)
 }
 
 // poll probes the given nodes once, and replaces the result of the last poll.
 func (l *liveness) poll(ctx context.Context, nodes []string) {
-	alive := rpc.FromAll(nodes, func(node string) bool { return l.try(ctx, node) })
-	var found []string
+	isAlive := rpc.FromAll(nodes, func(node string) bool { return l.seemsAlive(ctx, node) })
+	var alive []string
 	for i, node := range nodes {
-		if alive[i] {
-			found = append(found, node)
+		if isAlive[i] {
+			alive = append(alive, node)
 		}
 	}
-	l.found.Store(&found)
+	l.lastPoll.Store(&alive)
 }
 
 // answering returns the nodes that answered the last poll.
 func (l *liveness) answering() []string {
-	if found := l.found.Load(); found != nil {
-		return *found
+	if alive := l.lastPoll.Load(); alive != nil {
+		return *alive
 	}
 	return nil
 }
 
+// answered reports whether a node answered the last poll.
 func (l *liveness) answered(node string) bool { return slices.Contains(l.answering(), node) }

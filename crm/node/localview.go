@@ -16,22 +16,30 @@ import (
 	"systole/resources/executor"
 )
 
-// localView is what this node knows about the cluster by itself. The status uses it when there is no DC.
+// This file keeps the status truthful while there is no DC (the node that is elected to coordinate the cluster). Nobody
+// can update the CIB (the replicated configuration and status) then, so the CIB still shows resources that have been
+// stopped, and nodes that are gone. This node corrects a copy with what it knows by itself, for display only.
+
+// localView is what this node knows about the cluster by itself.
 type localView struct {
 	name  string
 	store replica
-	known func(store.Snapshot) store.Snapshot
 
-	permit *leaseholder.Permit
+	// withNewestCIB adds to a snapshot the log entries that raft has not applied for lack of a majority.
+	withNewestCIB func(store.Snapshot) store.Snapshot
+
+	permit *leaseholder.Permit // this node's lease: its permission to run resources, which the DC renews
 	exec   *executor.Executor
-	gossip func() map[string]string
+	gossip func() map[string]string // the state of each node according to the gossip protocol
 	fabric transport.Fabric
 }
 
-func (s localView) hasQuorum() bool { return s.store.DC().Active || s.permit.Remaining() > 0 }
+// hasQuorum reports whether this node is the DC, or has a lease.
+func (v localView) hasQuorum() bool { return v.store.DC().Active || v.permit.Remaining() > 0 }
 
-func (s localView) auxiliaries() (names []string) {
-	for _, server := range s.store.Servers() {
+// auxiliaries lists the nodes that have no vote beside a two-node cluster (a pair).
+func (v localView) auxiliaries() (names []string) {
+	for _, server := range v.store.Servers() {
 		if server.Auxiliary {
 			names = append(names, server.Node)
 		}
@@ -39,70 +47,94 @@ func (s localView) auxiliaries() (names []string) {
 	return names
 }
 
-// pairWithoutDC returns the two voters of a two-node cluster if they have no DC, but still extend the lease of this node, which
-// is an auxiliary (a node without a vote). Otherwise it returns nil.
-func (s localView) pairWithoutDC() []string {
-	if !s.store.IsAuxiliary(s.name) {
+// pairWithoutDC detects a special case: this node is an auxiliary, and the pair has no DC, but its machines still
+// extend this node's lease. It returns their names in that case, and otherwise nil.
+func (v localView) pairWithoutDC() []string {
+	if !v.store.IsAuxiliary(v.name) {
 		return nil
 	}
-	voters := s.store.Voters()
-	leaderless := s.store.DC().Leader == "" && s.hasQuorum()
-	if len(voters) != pairSize || !leaderless {
-		return nil
+	voters := v.store.Voters()
+	hasLeaseWithoutLeader := v.store.DC().Leader == "" && v.hasQuorum()
+	if len(voters) == pairSize && hasLeaseWithoutLeader {
+		return slices.Sorted(slices.Values(voters))
 	}
-	return slices.Sorted(slices.Values(voters))
+	return nil
 }
 
-// shownCIB returns the CIB as this node's users should see it. Without quorum nobody can update the CIB, so it changes a
-// copy: have-quorum is 0, dc-uuid is empty, nodes that gossip does not hear are offline, and this node's resources are as
-// its executor knows them. The histories of other nodes stay as they were.
-func (s localView) shownCIB(copied store.Snapshot) *cib.CIB {
-	c := s.known(copied).CIB
-	switch {
-	case s.pairWithoutDC() != nil:
-		return command.WithoutDC(c, s.unheard())
-	case s.hasQuorum():
+// shownCIB returns the CIB as this node's users should see it. Without quorum, that is a copy in which have-quorum is
+// 0, dc-uuid is empty, silent nodes are offline, and this node's resources are as its executor knows them. The
+// operation histories of other nodes stay as they were.
+func (v localView) shownCIB(snapshot store.Snapshot) *cib.CIB {
+	c := v.withNewestCIB(snapshot).CIB
+	if v.pairWithoutDC() != nil {
+		return command.WithoutDC(c, v.unheard())
+	}
+	if v.hasQuorum() {
 		return c
 	}
-	c, _ = command.Apply(c, s.unreported(c))
-	return command.WithoutQuorum(c, s.unheard())
+	c, _ = command.Apply(c, v.unreportedStops(c))
+	return command.WithoutQuorum(c, v.unheard())
 }
 
-// heardWithin is longer than the pause between two probes of a link.
+// heardWithin is longer than the pause between two probes of a network link.
 const heardWithin = 30 * time.Second
 
-// unheard returns a test of whether a node is silent, by gossip or, while that does not know the node yet, by its links.
-func (s localView) unheard() func(node string) bool {
-	gossip := s.gossip()
+// unheard returns a test of whether a node is silent. It goes by gossip, or by the node's links while gossip does not
+// know the node yet.
+func (v localView) unheard() func(node string) bool {
+	gossip := v.gossip()
 	return func(node string) bool {
-		if opinion, known := gossip[node]; known {
-			return opinion != string(membership.StateAlive)
+		if state, known := gossip[node]; known {
+			return state != string(membership.StateAlive)
 		}
-		return node != s.name && time.Since(s.fabric.Peer(node).Heard) > heardWithin
+		return node != v.name && time.Since(v.fabric.Peer(node).Heard) > heardWithin
 	}
 }
 
-// unreported returns a log entry with the stops and demotions on this node that the CIB lacks. It is only for display.
-func (s localView) unreported(c *cib.CIB) command.Entry {
-	roles := map[string]executor.Role{}
-	for _, a := range s.answering() {
-		roles[command.ResultOf(a.Op, "").Resource] = a.Role
+// unreportedStops returns a log entry with the stops and demotions on this node that the CIB lacks. The entry is made
+// up, and must never be committed.
+func (v localView) unreportedStops(c *cib.CIB) command.Entry {
+	actualRoles := map[string]executor.Role{} // by the resource's name in the CIB's history
+	for _, resource := range v.activeAndReachable() {
+		actualRoles[command.ResultOf(resource.Op, "").Resource] = resource.Role
 	}
-	e, record := command.OwnEntry(command.KindResult, s.name, time.Now()), command.RecordOf(c, s.name)
+	entry := command.OwnEntry(command.KindResult, v.name, time.Now())
+	record := command.RecordOf(c, v.name)
 	for _, id := range record.MayRun() {
-		last := record.History(id).Last()
-		r := command.Result{Node: s.name, Call: last.Call() + 1, Resource: id, Operation: string(resources.ActionStop),
-			Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: e.Time}
-		for op := range record.History(id).Operations() {
-			r.Call = max(r.Call, op.Call()+1)
+		history := record.History(id)
+		role, isActive := actualRoles[id]
+		var missing resources.Action
+		switch {
+		case !isActive:
+			missing = resources.ActionStop
+		case role == executor.RoleStarted && showsPromotion(history):
+			missing = resources.ActionDemote
+		default:
+			continue // the CIB is right
 		}
-		switch role, active := roles[id]; {
-		case active && role == executor.RoleStarted && record.History(id).Activity(false) == command.MayBePromoted:
-			r.Operation = string(resources.ActionDemote)
-		case active:
-			continue
-		}
-		e.Results = append(e.Results, r)
+		entry.Results = append(entry.Results, command.Result{
+			Node:       v.name,
+			Call:       nextCallNumber(history),
+			Resource:   id,
+			Operation:  string(missing),
+			Key:        transition.Key{UUID: controller.NoTransition}.String(), // no DC has ordered it
+			LastChange: entry.Time,
+		})
 	}
-	return e
+	return entry
+}
+
+// showsPromotion reports whether a history, without regard to the configuration, shows a resource as promoted.
+func showsPromotion(history command.History) bool {
+	const configuredAsPromotable = false
+	return history.Activity(configuredAsPromotable) == command.MayBePromoted
+}
+
+// nextCallNumber returns a number that sorts after all operations in a history.
+func nextCallNumber(history command.History) int {
+	highest := history.Last().Call()
+	for op := range history.Operations() {
+		highest = max(highest, op.Call())
+	}
+	return highest + 1
 }

@@ -2,6 +2,15 @@
 // (cmd/systoled) and the simulation. It never opens files or sockets itself: network, clocks and agents come from the
 // caller, so that integration/sim can run whole nodes in virtual time.
 //
+// These terms are used throughout:
+//
+//	CIB       the cluster's configuration and status, which raft replicates to all nodes through "the log"
+//	DC        the node that is elected to coordinate the cluster: it plans, and orders nodes to run resources
+//	lease     a node's permission to run resources; it expires unless the DC renews it
+//	beat      a heartbeat, with which a node asks the DC to renew its lease
+//	ride-out  the grace period after the end of the lease; then no-quorum-policy applies, which usually means a stop
+//	pair      a cluster of two machines, which follows its own rules when one is silent
+//
 // These are the main parts. They run at the same time, and all end before Run returns:
 //
 //	heartbeater      sends and answers beats, and notices lost nodes; it never waits
@@ -13,10 +22,10 @@
 //	events           keeps what has happened, for "crm history events"; see crm/service/events
 //	problemMonitor   finds problems, and announces them as events and alerts; see crm/api/problem
 //	servers          answer other nodes, the API, and nodes that want to join
-//	store, executor  see these packages
+//	store, executor  keep the log, and run the resource agents; see these packages
 //
-// They share one value, the node's lease (crm/consensus/lease.NodeLease). crm/node/leaseholder protects it with a lock; nobody may wait for
-// anything while holding that lock. DESIGN.md says how the parts work together and what happens when each fails.
+// They share one value, the node's lease. crm/node/leaseholder protects it with a lock, and nobody may wait for
+// anything while holding that lock. DESIGN.md says how the parts work together, and what happens when each fails.
 package node
 
 import (
@@ -52,86 +61,101 @@ import (
 	"systole/resources/executor"
 )
 
-// Config is everything a node gets from its caller. Fields without a remark are required.
+// Config is everything a node gets from its caller. A field is required unless its comment says what nil or 0 means.
 type Config struct {
 	Name             string                 // the node's name in the cluster
 	Cluster, Version string                 // the cluster's name and the program's version, for display
 	Load             func() controller.Load // how busy this machine's processors are; may be nil
 	Witness          bool                   // the node votes, and runs nothing
+	Voters           int                    // how many nodes vote; 0 means store.DefaultVoters
 
-	Fabric transport.Fabric
-	Clock  lease.Clock // times the leases; everything else uses package time
-	Timing lease.Timing
-	// BeatAlarm is the timer for the beats, LeaseEndAlarm that for the end of this node's lease. nil means a timer of the Go runtime.
+	Fabric  transport.Fabric // the network to the other nodes
+	Clock   lease.Clock      // times the leases; everything else uses package time
+	Timing  lease.Timing
+	Planner controller.Planner // the scheduler
+	Log     *slog.Logger
+	// BeatAlarm and LeaseEndAlarm time the beats and the end of the lease. nil means a timer of the Go runtime.
 	BeatAlarm, LeaseEndAlarm leaseholder.Alarm
-	Planner                  controller.Planner // the scheduler
-	Log                      *slog.Logger
-
 	// Store says where the log is kept. [New] fills in its Node, Fabric, Timing, Clock and Log.
 	Store store.Config
-	// Gossip returns the state of each node according to crm/consensus/membership, Warnings further sentences. Both are
-	// only for the status and may be nil.
-	Gossip   func() map[string]string
-	Warnings func(context.Context) []string
-	// Problems returns the problems that only the caller sees, such as broken links; may be nil. It must not wait.
-	Problems func() []problem.Problem
-	// Assess completes a plain forecast with the open problems and the conditions; nil adds only the problems.
-	Assess func(context.Context, forecast.Forecast, []problem.Problem) forecast.Forecast
-	// LostAddress says what to do if the machine does not have the node's address, and else returns "". It may be nil.
-	LostAddress func() string
-	Voters      int // how many nodes vote; 0 means store.DefaultVoters
 
-	// Lookup finds agents, as executor.Config has it.
+	// Running resources.
+
+	// Lookup finds the agent that starts, stops and monitors a kind of resource.
 	Lookup func(resources.AgentID) (resources.Agent, error)
-	// Harmless reports whether a resource of this agent is harmless after the end of the lease: Guard silences it, or it may
-	// run on two nodes. If this node is lost, the cluster must wait until all other resources have surely stopped. nil
-	// means that no agent is harmless.
-	Harmless func(resources.AgentID) bool
 	// Catalog lists the installed agents and their metadata for the API; may be nil.
 	Catalog Catalog
-	// Fencer runs fence devices; nil means this node can run none.
-	Fencer Fencer
-	// Guard silences addresses when the lease ends, even if this process hangs or is dead; may be nil.
+	// Kill ends by force what a resource's stop has not ended in time; see executor.Config.
+	Kill func(ctx context.Context, op resources.Op) error
+
+	// Keeping resources from running on two nodes.
+
+	// Guard makes the kernel block this node's virtual IPs when the lease ends, even if this process hangs or is dead.
+	// It may be nil.
 	Guard leaseholder.Guard
 	// FlushGuard returns when the kernel has Guard's last renewal; nil means that it always has.
 	FlushGuard func(context.Context)
-	// Wire lets a machine of a two-node cluster probe its networks with ARP and ping; nil means that it cannot.
+	// Harmless reports whether an agent's resources are harmless after the end of the lease, because Guard blocks them
+	// or they may run on two nodes. If this node is lost, the cluster waits until all other resources have surely
+	// stopped. nil means that no agent is harmless.
+	Harmless func(resources.AgentID) bool
+	// Fencer runs fence devices; nil means that this node can run none.
+	Fencer Fencer
+	// Wire lets a machine of a pair probe its networks with ARP and ping; nil means that it cannot.
 	Wire Wire
 	// Watchdog is the timeout of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
-	// AllowWatchdog sets how much of the ride-out (the grace period after the lease) may be added to that timeout. May be nil. When
-	// it returns nil, a reduction must be in effect.
+	// AllowWatchdog sets how much of the ride-out may be added to that timeout. A reduction must be in effect when it
+	// returns without an error. It may be nil.
 	AllowWatchdog func(time.Duration) error
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
 
-	// State keeps the executor's list of running resources across a restart of the daemon, SavedLease keeps
-	// the lease. Both must be empty after a boot. nil keeps nothing.
-	State      executor.Store
+	// Surviving a restart or the death of the daemon.
+
+	// State keeps the executor's list of running resources. It must be empty after a boot. nil keeps nothing.
+	State executor.Store
+	// SavedLease keeps the lease. It must be empty after a boot. nil keeps nothing.
 	SavedLease leaseholder.Store
-	// Kill ends by force what a resource's stop has not ended in time, as executor.Config has it.
-	Kill func(ctx context.Context, op resources.Op) error
-	// Deputy stores the stop deadline for the process that calls [RunDeputy] if the daemon dies; nil if there is no such process.
+	// Deputy stores the stop deadline for the process that stops the resources if the daemon dies ([RunDeputy]). It is
+	// nil if there is no such process.
 	Deputy leaseholder.Note
 	// Outlived finds operations that still run after the daemon was killed; see executor.Config.
 	Outlived func(prefix string) map[string]func(context.Context) error
+
+	// Status, alerts and history.
+
+	// Gossip returns the state of each node according to crm/consensus/membership; may be nil.
+	Gossip func() map[string]string
+	// Warnings returns further sentences for the status; may be nil.
+	Warnings func(context.Context) []string
+	// Problems returns the problems that only the caller sees, such as broken links; may be nil. It must not wait.
+	Problems func() []problem.Problem
+	// Assess completes the forecast of whether a failover would work, with the open problems and the checks of each
+	// service. nil adds only the problems.
+	Assess func(context.Context, forecast.Forecast, []problem.Problem) forecast.Forecast
+	// LostAddress returns advice if the machine does not have the node's address, and otherwise "". It may be nil.
+	LostAddress func() string
+	// Realtime says in a sentence how the kernel schedules this process, for "crm cluster timing".
+	Realtime string
+	// Directors asks all nodes for the state of their IPVS load balancers; may be nil.
+	Directors func(context.Context) ([]directorstate.Node, error)
 	// Alerts runs one alert program (crm/service/alerts); nil means no alerts.
 	Alerts func(context.Context, alerts.Call) error
-	// AlertLedger keeps across a restart of the daemon which problems the alerts have delivered. With nil, only other nodes know.
+	// AlertLedger stores which problems the alerts have delivered. With nil, only other nodes remember that.
 	AlertLedger alerts.Storage
-	// Events keeps the history of events across a restart of the daemon. With nil, the other nodes are asked for it.
+	// Events stores the history of events. With nil, a restarted daemon asks the other nodes for it.
 	Events events.Storage
-	// Directors asks all nodes for their IPVS directors; may be nil.
-	Directors func(context.Context) ([]directorstate.Node, error)
 	// Inputs keeps the scheduler's inputs for "crm simulate"; may be nil.
 	Inputs Inputs
 
-	// Local is the local socket of the API; nil for none.
-	Local   net.Listener
-	Access  apiserver.Access
+	// The API.
+
+	Local   net.Listener     // its local socket; nil for none
+	Access  apiserver.Access // who may do what
 	Metrics http.Handler
-	// Realtime says in a sentence how the kernel schedules this process, for "crm cluster timing".
-	Realtime string
+
+	// Shutting down.
 
 	// Waiting shows the service manager what [Node.Leave] waits for, "" for nothing; may be nil.
 	Waiting func(text string)
@@ -161,18 +185,18 @@ type Fencer interface {
 	Fence(ctx context.Context, c fencing.Call) resources.Result
 }
 
-// Administration has the HTTP handlers of crm/service: Admin for the API, Peers for requests of other nodes below
-// rpc.Prefix, Joining for nodes that want to join.
+// Administration has the HTTP handlers that the packages in crm/service add to a node.
 type Administration struct {
-	Admin, Joining http.Handler
-	Peers          *rpc.Mux
+	Admin   http.Handler // for the API
+	Joining http.Handler // for nodes that want to join
+	Peers   *rpc.Mux     // for requests of other nodes below rpc.Prefix
 }
 
 // Node is one cluster node. Make it with [New], then call [Node.Run].
 type Node struct {
 	// These do not change after [New].
 	name        string
-	incarnation uint64 // of this run of the daemon
+	incarnation uint64 // identifies this run of the daemon
 	started     time.Time
 	timing      lease.Timing
 	clock       lease.Clock
@@ -183,7 +207,7 @@ type Node struct {
 	cfg          Config
 	admin        Administration
 	exec         *executor.Executor
-	permit       *leaseholder.Permit
+	permit       *leaseholder.Permit // the lease
 	enforcer     *leaseholder.Enforcer
 	liveness     *liveness
 	gateway      *gateway
@@ -198,43 +222,35 @@ type Node struct {
 	pairParts
 }
 
-// Mount adds the handlers of crm/service/cluster. Call it before Run. It is separate from New because crm/service/cluster needs the
-// node (see [Node.Host]).
+// Mount adds the handlers. Call it before Run. It is separate from New because they need the node (see [Node.Host]).
 func (n *Node) Mount(a Administration) { n.admin = a }
 
-// Run works until ctx is done or the store fails. It never stops resources at its end. To end a node in good
-// order, call [Node.Leave] or [Node.Restart] before.
+// Run works until ctx is done, or until the store, the executor or a server fails. It never stops resources at its end.
+// To end a node in good order, call [Node.Leave] or [Node.Restart] before.
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var wait sync.WaitGroup
-	part := func(name string, f func(context.Context) error) {
-		wait.Go(func() {
-			if err := f(ctx); err != nil && ctx.Err() == nil {
+	var parts sync.WaitGroup
+	start := func(run func(context.Context)) { parts.Go(func() { run(ctx) }) }
+	startEssential := func(name string, run func(context.Context) error) { // its failure ends all parts
+		parts.Go(func() {
+			if err := run(ctx); err != nil && ctx.Err() == nil {
 				cancel(fmt.Errorf("%s: %w", name, err))
 			}
 		})
 	}
-	wait.Go(func() { n.heartbeater.run(ctx) }) // first, because a restarted node must send beats before raft is ready
-	part("store", n.store.Run)
-	part("executor", n.exec.Run)
-	for _, run := range []func(context.Context){
-		n.enforcer.Run, n.runPair, n.reportPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
-		n.api.overview.reportSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepPreviousMarks,
-		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writePending, n.api.fences.writeDeferredEvents,
-		n.api.fences.shareHistory, n.api.fences.power.Run, n.api.problemMonitor.run,
-		n.manualStarts.run,
-	} {
-		wait.Go(func() { run(ctx) })
+	start(n.heartbeater.run) // first, because a restarted node must send beats before raft is ready
+	startEssential("store", n.store.Run)
+	startEssential("executor", n.exec.Run)
+	for _, loop := range n.backgroundLoops() {
+		start(loop)
 	}
-	if n.alerts != nil {
-		wait.Go(func() { n.alerts.Run(ctx) })
+	for _, server := range n.servers() {
+		startEssential("server "+server.Name, server.Run)
 	}
-	for _, s := range n.servers() {
-		part("server "+s.Name, s.Run)
-	}
+
 	<-ctx.Done()
-	wait.Wait()
+	parts.Wait()
 	n.api.fences.peers.CloseIdleConnections()
 	n.gateway.close()
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
@@ -243,13 +259,46 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
+// backgroundLoops returns the remaining goroutines of a node. They cannot fail, and end with their context.
+func (n *Node) backgroundLoops() []func(context.Context) {
+	loops := []func(context.Context){
+		n.enforcer.Run,
+		n.runPair,
+		n.reportPair,
+		n.departure.run,
+		n.driver.run,
+		n.api.inputs.run,
+		n.api.attributes.run,
+		n.intake.paramCache.run,
+		n.api.overview.reportSlowness,
+		n.host.keepVoters,
+		n.host.markWitness,
+		n.departure.strays.run,
+		n.intake.watchdog.run,
+		n.keepPreviousMarks,
+		n.api.history.events.Run,
+		n.api.history.learnEvents,
+		n.api.history.writePending,
+		n.api.fences.writeDeferredEvents,
+		n.api.fences.shareHistory,
+		n.api.fences.power.Run,
+		n.api.problemMonitor.run,
+		n.manualStarts.run,
+	}
+	if n.alerts != nil {
+		loops = append(loops, n.alerts.Run)
+	}
+	return loops
+}
+
 // Store returns the node's store, for crm/service/cluster and tests.
 func (n *Node) Store() *store.Store { return n.store }
 
 // ReadIndex returns the log index that has every change committed by now.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) { return n.gateway.readIndex(ctx) }
 
-// CatchUp waits until [Node.CIB] has every change committed by now, but for two seconds at most. A follower is a moment behind the DC.
+// CatchUp waits until [Node.CIB] has every change committed by now, but for two seconds at most. Other nodes are a
+// moment behind the DC.
 func (n *Node) CatchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -259,9 +308,9 @@ func (n *Node) CatchUp(ctx context.Context) {
 }
 
 // Propose makes one attempt to commit an entry of the daemon's own. After an error it may still be committed.
-func (n *Node) Propose(ctx context.Context, e command.Entry) (command.Reply, error) {
-	p, err := n.gateway.propose(ctx, e)
-	return p.Reply, err
+func (n *Node) Propose(ctx context.Context, entry command.Entry) (command.Reply, error) {
+	proposed, err := n.gateway.propose(ctx, entry)
+	return proposed.Reply, err
 }
 
 // Executor returns the node's executor, for tests and the simulation.
@@ -270,7 +319,7 @@ func (n *Node) Executor() *executor.Executor { return n.exec }
 // CIB returns the node's own copy of the CIB.
 func (n *Node) CIB() *cib.CIB { return n.cib() }
 
-// Changed returns a channel that is closed when that copy may have changed. Call it before [Node.CIB], to miss nothing.
+// Changed returns a channel that is closed when that copy may have changed. To miss nothing, call it before [Node.CIB].
 func (n *Node) Changed() <-chan struct{} { return n.store.Snapshot().Next }
 
 // ShownCIB returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
@@ -288,7 +337,7 @@ func (n *Node) LeaseRemaining() time.Duration { return n.permit.Remaining() }
 // LeaseLapses counts how often the lease has come back after its end.
 func (n *Node) LeaseLapses() uint64 { return n.permit.Lapses() }
 
-// UntilPolicyDue returns the time until no-quorum-policy applies: the rest of the lease, and the ride-out after it.
+// UntilPolicyDue returns the time until no-quorum-policy applies: the rest of the lease, plus the ride-out.
 func (n *Node) UntilPolicyDue() time.Duration { return n.permit.UntilDue() }
 
 // RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
@@ -297,16 +346,20 @@ func (n *Node) RideOutLeft() time.Duration { return min(n.permit.RideOut(), n.pe
 // Ignoring reports whether this node goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.permit.Policy() == lease.PolicyIgnore }
 
-// WatchdogCounts reports whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
+// WatchdogCounts reports whether the cluster may rely on this node's watchdog, which must then not be switched off.
 func (n *Node) WatchdogCounts() bool {
 	return n.record().Watchdog > 0 && n.NeedsReset()
 }
 
 // NeedsReset reports whether the watchdog must reset this machine if it has no lease, to end what runs here now.
 func (n *Node) NeedsReset() bool {
-	spared := n.permit.Spared()
-	mustStop := func(a *executor.Active) bool { return !spared.Has(a.ID) }
-	return !n.Ignoring() && !spared.Data && slices.ContainsFunc(n.exec.Active(), mustStop)
+	spared := n.permit.Spared() // in a pair, the resources that may keep running, because the peer will not take them
+	allDataIsSpared := spared.Data
+	if n.Ignoring() || allDataIsSpared {
+		return false
+	}
+	mustStop := func(resource *executor.Active) bool { return !spared.Has(resource.ID) }
+	return slices.ContainsFunc(n.exec.Active(), mustStop)
 }
 
 // Notify sends an alert about an event that only this node knows about. It never waits.
@@ -322,7 +375,7 @@ func (n *Node) AnnouncedProblems() []problem.Problem { return n.api.history.even
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
 func (n *Node) BeatAges() map[string]time.Duration { return n.heartbeater.heard.ages() }
 
-// Backend returns what answers the API, for callers in the same process. Their context must say who asks ([api.WithPeer]).
+// Backend returns the API for callers in the same process. Their context must say who asks ([api.WithPeer]).
 func (n *Node) Backend() apiserver.Backend { return n.api }
 
 // Host returns what crm/service/cluster needs of this node to add, remove and show nodes.

@@ -7,7 +7,8 @@ import (
 	"systole/crm/control/pair"
 )
 
-// noWire is the Wire of a node that cannot ask its networks.
+// noWire is the default for Config.Wire, for a node that cannot probe its networks with ARP and ping. No probe gets an
+// answer, and nothing is sent.
 type noWire struct{}
 
 func (noWire) Responders(context.Context, map[string]string, bool) ([]pair.Responder, error) {

@@ -23,7 +23,12 @@ import (
 	"systole/crm/service/lvs/directorstate"
 )
 
-// overview answers the API's requests about the state of the cluster. It changes nothing.
+// This file answers the API's requests about the state of the cluster, such as "crm status" and "crm wait". Only the DC
+// (the node that is elected to coordinate the cluster) knows the transition, which is the plan that it is carrying out.
+// So other nodes forward those questions to the DC, and answer the rest from their own copy of the CIB (the replicated
+// configuration and status).
+
+// overview answers those requests. It changes nothing.
 type overview struct {
 	name    string
 	started time.Time
@@ -31,195 +36,254 @@ type overview struct {
 	log     *slog.Logger
 	store   diskReport
 	cib     func() *cib.CIB
-	known   func(store.Snapshot) store.Snapshot
 	mode    func() pair.Mode
 
-	cfg         *Config // for the daemon's name, version and warnings
-	gateway     *gateway
-	permit      *leaseholder.Permit
+	// withNewestCIB adds to a snapshot the log entries that raft has not applied for lack of a majority.
+	withNewestCIB func(store.Snapshot) store.Snapshot
+
+	cfg         *Config             // for the daemon's name, version and warnings
+	gateway     *gateway            // forwards requests to the DC
+	permit      *leaseholder.Permit // this node's lease: its permission to run resources, which the DC renews
 	joinChecker *joinChecker
 	liveness    *liveness
 	heartbeater *heartbeater
-	local       localView
+	local       localView // what this node knows without a DC
 	unmanaged   *unmanaged
-	changed     *wake.Bell // rings when the CIB or the controller's snapshot has changed
 
-	controllerState *atomic.Pointer[controller.Snapshot] // the driver's
+	controllerState *atomic.Pointer[controller.Snapshot] // what this node is doing as DC
+	changed         *wake.Bell                           // rings when the CIB or controllerState has changed
 }
 
-// Status implements apiserver.Backend. The links are those of this node, even if the rest is the DC's.
+// Status implements apiserver.Backend. The network links are those of this node, even if the rest comes from the DC.
 func (o *overview) Status(ctx context.Context) (api.Status, error) {
-	out := withFaults(o.status(ctx))
-	for i := range out.Nodes {
-		ns := &out.Nodes[i]
-		ns.Links = nil
-		for _, l := range o.cfg.Fabric.Peer(ns.Name).Links {
-			ns.Links = append(ns.Links, api.LinkStatus{Address: l.Addr, State: string(l.State)})
+	status := withFaults(o.clusterStatus(ctx))
+	for i := range status.Nodes {
+		node := &status.Nodes[i]
+		node.Links = nil
+		for _, link := range o.cfg.Fabric.Peer(node.Name).Links {
+			node.Links = append(node.Links, api.LinkStatus{Address: link.Addr, State: string(link.State)})
 		}
 	}
-	return out, nil
+	return status, nil
 }
 
-// status builds the status from this node's state, and asks the DC for the transition and the nodes.
-func (o *overview) status(ctx context.Context) api.Status {
-	s := o.known(o.store.Snapshot())
-	d := o.store.DC()
-	out := api.Status{
-		Cluster: o.cfg.Cluster, Node: o.name, Version: o.cfg.Version,
-		Index: s.Index, Uptime: api.FromDuration(time.Since(o.started)),
+// clusterStatus builds the status from this node's state, and then adds what only the DC knows.
+func (o *overview) clusterStatus(ctx context.Context) api.Status {
+	snapshot := o.withNewestCIB(o.store.Snapshot())
+	leadership := o.store.DC()
+	status := api.Status{
+		Cluster:        o.cfg.Cluster,
+		Node:           o.name,
+		Version:        o.cfg.Version,
+		Index:          snapshot.Index,
+		Uptime:         api.FromDuration(time.Since(o.started)),
 		LeaseRemaining: api.FromDuration(o.permit.Remaining()),
-		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
+		RestartGrant:   api.FromDuration(command.RecordOf(snapshot.CIB, o.name).Promise.Restart),
 		Warnings:       o.warnings(ctx),
 		Faults:         slices.Concat(o.store.DiskWarnings(), o.unmanaged.warnings(), o.joinChecker.warnings()),
 	}
-	if dc, term := o.permit.DC(); o.permit.Remaining() > 0 || d.Active {
-		out.DC, out.Term, out.Quorum = dc, term, true
+	status.DC, status.Term, status.Quorum = o.currentDC(leadership)
+	o.describePair(&status)
+	status.Nodes, status.NodeID = o.nodeStatuses(snapshot)
+	if leadership.Active { // this node is the DC
+		status.Transition = transitionStatus(*o.controllerState.Load())
+		return status
+	}
+	return o.withDCsView(ctx, status, leadership.Leader)
+}
+
+// currentDC returns the DC that the status names, or "". That is the DC that this node has last acknowledged, for as
+// long as this node has a lease or is the DC itself. Two states of a two-node cluster override the name.
+func (o *overview) currentDC(leadership store.DC) (name string, term uint64, hasQuorum bool) {
+	acknowledgedDC, acknowledgedTerm := o.permit.DC()
+	hasQuorum = o.permit.Remaining() > 0 || leadership.Active
+	if hasQuorum {
+		name, term = acknowledgedDC, acknowledgedTerm
 	}
 	switch {
-	case d.Apart:
-		out.DC = o.name
-	case o.local.pairWithoutDC() != nil:
-		out.DC = ""
+	case leadership.Apart: // this node has lost its peer, and coordinates only itself
+		name = o.name
+	case o.local.pairWithoutDC() != nil: // the two voters extend this node's lease, although neither is DC
+		name = ""
 	}
-	o.describePair(&out)
+	return name, term, hasQuorum
+}
+
+// nodeStatuses describes all configured nodes as this node sees them, sorted by name. It also returns this node's ID.
+func (o *overview) nodeStatuses(snapshot store.Snapshot) (nodes []api.NodeStatus, ownID string) {
 	servers := o.store.Servers()
-	heard, gossip, seen := o.heartbeater.heard.all(), o.local.gossip(), o.local.shownCIB(s)
-	for e := range s.CIB.Section("nodes").Each("node") {
-		name := e.Get("uname")
-		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: o.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
-		ns.Voter = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Voter })
-		ns.Auxiliary = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Auxiliary })
-		ns.Online = command.RecordOf(seen, name).Online
-		if h, ok := heard[name]; ok {
-			ns.LastBeat = api.FromDuration(h.age)
+	heartbeats := o.heartbeater.heard.all()
+	gossip := o.local.gossip()
+	shownCIB := o.local.shownCIB(snapshot)
+	for element := range snapshot.CIB.Section("nodes").Each("node") {
+		name := element.Get("uname")
+		node := api.NodeStatus{
+			Name:      name,
+			ID:        element.ID(),
+			Address:   o.cfg.Fabric.Peer(name).Addr(),
+			Witness:   command.IsWitness(element),
+			Voter:     slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == name && s.Voter }),
+			Auxiliary: slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == name && s.Auxiliary }),
+			Online:    command.RecordOf(shownCIB, name).Online,
+			Gossip:    gossip[name],
+			LastBeat:  -1, // the API's value for "no heartbeat was heard"
+		}
+		if heartbeat, heard := heartbeats[name]; heard {
+			node.LastBeat = api.FromDuration(heartbeat.age)
 		}
 		if name == o.name {
-			out.NodeID = ns.ID
+			ownID = node.ID
 		}
-		o.heartbeater.describeTrouble(&ns)
-		out.Nodes = append(out.Nodes, ns)
+		o.heartbeater.describeFault(&node)
+		nodes = append(nodes, node)
 	}
-	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
-	if d.Active {
-		out.Transition = transitionStatus(*o.controllerState.Load())
-		return out
-	}
-	out.Transition.State = api.TransitionNoDC
-	// The short timeout lets the status of this node appear even if the DC does not answer.
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	slices.SortFunc(nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
+	return nodes, ownID
+}
+
+// dcStatusTimeout is short, so that the status of this node appears even if the DC does not answer.
+const dcStatusTimeout = 2 * time.Second
+
+// withDCsView replaces the transition and the nodes in a status with those that the DC reports. If the DC should answer
+// but does not, it adds a fault instead.
+func (o *overview) withDCsView(ctx context.Context, status api.Status, raftLeader string) api.Status {
+	status.Transition.State = api.TransitionNoDC
+	ctx, cancel := context.WithTimeout(ctx, dcStatusTimeout)
 	defer cancel()
-	there, err := askDC(ctx, o.gateway, func() (api.Status, error) { return out, nil },
+	fromDC, err := askDC(ctx, o.gateway,
+		func() (api.Status, error) { return status, nil }, // this node has become the DC just now
 		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
 	if err == nil {
-		out.Transition, out.Nodes = there.Transition, there.Nodes
-	} else if out.DC != "" && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
-		out.Faults = append(out.Faults, unansweredDC(out.DC))
+		status.Transition, status.Nodes = fromDC.Transition, fromDC.Nodes
+		return status
 	}
-	return out
+	dcIsAnotherNode := status.DC != "" && status.DC != o.name
+	dcStillLeads := status.DC == raftLeader
+	if dcIsAnotherNode && dcStillLeads && !forwardedByPeer(ctx) {
+		status.Faults = append(status.Faults, unansweredDC(status.DC))
+	}
+	return status
 }
+
+// forwardedByPeer reports whether a request comes from another node. Such a request is not forwarded a second time.
+func forwardedByPeer(ctx context.Context) bool { return api.PeerFrom(ctx).Node != "" }
 
 var transitionStates = [...]api.TransitionState{
-	controller.Off: api.TransitionNoDC, controller.Waiting: api.TransitionWaiting,
-	controller.Idle: api.TransitionIdle, controller.Running: api.TransitionRunning,
+	controller.Off:     api.TransitionNoDC,
+	controller.Waiting: api.TransitionWaiting,
+	controller.Idle:    api.TransitionIdle,
+	controller.Running: api.TransitionRunning,
 }
 
-func transitionStatus(s controller.Snapshot) api.TransitionStatus {
-	out := api.TransitionStatus{ID: s.Transition, State: transitionStates[s.State], Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
-	held := s.HeldBack()
-	for i, p := range s.InFlight {
-		for _, id := range held[p.Action] {
-			out.HeldBack = append(out.HeldBack, api.HeldBack{Resource: id, By: i})
-		}
-		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline}
-		if p.Action.Resource != nil {
-			a.Resource = p.Action.Resource.ID
-		}
-		out.Awaited = append(out.Awaited, a)
+// transitionStatus converts the controller's state to the API's form.
+func transitionStatus(state controller.Snapshot) api.TransitionStatus {
+	status := api.TransitionStatus{
+		ID:      state.Transition,
+		State:   transitionStates[state.State],
+		Trigger: state.Trigger,
+		Pending: state.Pending(),
+		Waiting: state.Waiting,
 	}
-	if s.Transition > 0 {
-		out.Input = inputName(s.Term, s.Transition)
+	heldBackBy := state.HeldBack() // for each running action, the resources that wait for it
+	for i, running := range state.InFlight {
+		action := running.Action
+		for _, resource := range heldBackBy[action] {
+			status.HeldBack = append(status.HeldBack, api.HeldBack{Resource: resource, By: i}) // i indexes Awaited
+		}
+		awaited := api.Awaited{Node: action.Node, Task: action.Task, Since: running.Since, Until: running.Deadline}
+		if action.Resource != nil {
+			awaited.Resource = action.Resource.ID
+		}
+		status.Awaited = append(status.Awaited, awaited)
 	}
-	return out
+	if state.Transition > 0 {
+		status.Input = inputName(state.Term, state.Transition)
+	}
+	return status
 }
 
-// warnings are sentences about what is wrong with the cluster now.
+// warnings returns sentences about what is wrong with the cluster now.
 func (o *overview) warnings(ctx context.Context) []string {
-	out := append(o.cfg.Warnings(ctx), lease.Warnings(o.timing, o.measured())...)
-	return append(out, lossWarnings(o.cib(), time.Now(), o.liveness.answering())...)
+	sentences := append(o.cfg.Warnings(ctx), lease.Warnings(o.timing, o.measured())...)
+	return append(sentences, lossWarnings(o.cib(), time.Now(), o.liveness.answering())...)
 }
 
-// Settle implements apiserver.Backend. It waits until the DC has nothing left to do, and outlasts a change of the DC.
+// Settle implements apiserver.Backend. It waits until the DC has nothing left to do, or until the timeout, which is an
+// hour if none is given. If the DC changes meanwhile, Settle asks the next one.
 func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {
 	if timeout <= 0 {
 		timeout = time.Hour
 	}
-	until := time.Now().Add(timeout)
-	maxWait := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // covers a short outage of the DC, and the election after it
-	// A short timeout is no reason to report a lost quorum.
-	firstWait := max(dcWait, min(timeout, maxWait))
-	index, err := o.gateway.readIndexWithin(ctx, firstWait)
+	callerDeadline := time.Now().Add(timeout)
+	// This covers an outage of the DC that the cluster tolerates (the option ride-out), and the election after it.
+	maxTimeWithoutDC := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin
+
+	// Wait for at least dcWait, because a short timeout is no reason to report a lost quorum.
+	index, err := o.gateway.readIndexWithin(ctx, max(dcWait, min(timeout, maxTimeWithoutDC)))
 	if err != nil {
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
-	deadline := time.Now().Add(maxWait)
-	wake.Until(ctx, dcRetry, func() (answered bool) {
-		asked := time.Now()
-		settled, err = askDC(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, timeLeft(until)) },
-			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
-				return dc.Settle(ctx, timeLeft(until))
-			})
+
+	waitHere := func() (api.Settled, error) { return o.settleAsDC(ctx, index, timeLeft(callerDeadline)) }
+	waitOnDC := func(ctx context.Context, dc *api.Client) (api.Settled, error) {
+		return dc.Settle(ctx, timeLeft(callerDeadline))
+	}
+	noDCDeadline := time.Now().Add(maxTimeWithoutDC)
+	wake.Until(ctx, dcRetry, func() (done bool) {
+		askedAt := time.Now()
+		settled, err = askDC(ctx, o.gateway, waitHere, waitOnDC)
 		if err == nil {
 			o.gateway.noteIndex(settled.Index)
+			return true
 		}
-		if time.Since(asked) > time.Second { // there was a DC; wait for the next one again
-			deadline = time.Now().Add(maxWait)
+		// Without a DC the request fails at once. So a slow failure means that there was a DC until now.
+		if time.Since(askedAt) > time.Second {
+			noDCDeadline = time.Now().Add(maxTimeWithoutDC)
 		}
-		return err == nil || api.PeerFrom(ctx).Node != "" || time.Now().After(deadline)
+		return forwardedByPeer(ctx) || time.Now().After(noDCDeadline) // the forwarding node retries by itself
 	})
 	return settled, err
 }
 
 // timeLeft returns the time until a deadline, but at least 1 ns, because Settle takes a timeout of 0 to mean an hour.
-func timeLeft(until time.Time) time.Duration {
-	return max(time.Until(until), time.Nanosecond)
+func timeLeft(deadline time.Time) time.Duration {
+	return max(time.Until(deadline), time.Nanosecond)
 }
 
-// settled runs on the DC. It waits until nothing is left to do for the CIB at the index, or until this node is no longer DC.
-func (o *overview) settled(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
+// settleAsDC waits until nothing is left to do for the CIB at the log index. After the timeout it returns what is still
+// pending. It fails if this node stops being the DC.
+func (o *overview) settleAsDC(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
 	ctx, cancel := o.gateway.whileLeading(ctx, o.name)
 	defer cancel()
-	late := time.After(timeout)
+	timedOut := time.After(timeout)
 	for {
-		next := o.changed.Wait()
-		s := *o.controllerState.Load()
-		if s.Settled() && s.Index >= index {
-			return api.Settled{Settled: true, Index: s.Index}, nil
+		changed := o.changed.Wait() // before the state is read, so that no change is missed
+		state := *o.controllerState.Load()
+		if state.Settled() && state.Index >= index {
+			return api.Settled{Settled: true, Index: state.Index}, nil
 		}
 		select {
-		case <-next:
-		case <-late:
-			return api.Settled{Index: s.Index, Pending: append(s.Pending(), s.Waiting...)}, nil
+		case <-changed:
+		case <-timedOut:
+			return api.Settled{Index: state.Index, Pending: append(state.Pending(), state.Waiting...)}, nil
 		case <-ctx.Done():
 			return api.Settled{}, context.Cause(ctx)
 		}
 	}
 }
 
-func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event, error] {
+// Watch implements apiserver.Backend. Once the log has passed afterIndex, it yields an event for each change of the CIB
+// or of the transition.
+func (o *overview) Watch(ctx context.Context, afterIndex uint64) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		for {
-			next := o.changed.Wait()
-			s := o.store.Snapshot()
-			dc, _ := o.permit.DC()
-			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.permit.Remaining() > 0}
-			if o.store.DC().Active {
-				e.Transition = string(transitionStates[o.controllerState.Load().State])
-			}
-			if s.Index > after && !yield(e, nil) {
+			changed := o.changed.Wait()
+			event := o.currentEvent()
+			if event.Index > afterIndex && !yield(event, nil) {
 				return
 			}
 			select {
-			case <-next:
+			case <-changed:
 			case <-ctx.Done():
 				return
 			}
@@ -227,7 +291,22 @@ func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event,
 	}
 }
 
-// Directors implements apiserver.Backend.
+func (o *overview) currentEvent() api.Event {
+	snapshot := o.store.Snapshot()
+	dc, _ := o.permit.DC()
+	event := api.Event{
+		Index:   snapshot.Index,
+		Version: snapshot.CIB.Version().String(),
+		DC:      dc,
+		Quorum:  o.permit.Remaining() > 0,
+	}
+	if o.store.DC().Active {
+		event.Transition = string(transitionStates[o.controllerState.Load().State])
+	}
+	return event
+}
+
+// Directors implements apiserver.Backend. It returns the state of the IPVS load balancers on all nodes.
 func (o *overview) Directors(ctx context.Context) ([]directorstate.Node, error) {
 	if o.cfg.Directors == nil {
 		return []directorstate.Node{}, nil
@@ -235,16 +314,20 @@ func (o *overview) Directors(ctx context.Context) ([]directorstate.Node, error) 
 	return o.cfg.Directors(ctx)
 }
 
+// TransitionGraph implements apiserver.Backend. It returns the DC's current transition as XML.
 func (o *overview) TransitionGraph(ctx context.Context) ([]byte, error) {
-	return askDC(ctx, o.gateway, func() ([]byte, error) {
-		g := o.controllerState.Load().Graph
-		if g == nil {
-			return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}
-		}
-		var out bytes.Buffer
-		if err := transition.WriteXML(&out, g); err != nil {
-			return nil, err
-		}
-		return out.Bytes(), nil
-	}, func(ctx context.Context, dc *api.Client) ([]byte, error) { return dc.TransitionGraph(ctx) })
+	return askDC(ctx, o.gateway, o.ownTransitionGraph,
+		func(ctx context.Context, dc *api.Client) ([]byte, error) { return dc.TransitionGraph(ctx) })
+}
+
+func (o *overview) ownTransitionGraph() ([]byte, error) {
+	graph := o.controllerState.Load().Graph
+	if graph == nil {
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}
+	}
+	var xml bytes.Buffer
+	if err := transition.WriteXML(&xml, graph); err != nil {
+		return nil, err
+	}
+	return xml.Bytes(), nil
 }

@@ -11,76 +11,98 @@ import (
 	"systole/crm/control/controller"
 )
 
-// This file is the part of the heartbeater that checks, while this node is the leader, whether the other nodes accept its log
-// entries and its orders. lease.Health decides. It runs under the heartbeater's lock, and must never wait.
+// This file finds nodes that send heartbeats ("beats") but cannot work, for example behind a firewall that blocks TCP.
+// It runs on raft's leader, which also acts as the DC (the node that coordinates the cluster). Two objects decide:
+//
+//   - h.health ([lease.Health]) judges whether each node works. It exists from this node's election on, because a
+//     leader that cannot commit never becomes DC, and must still step down.
+//   - h.detector ([lease.Detector]) grants the nodes their leases (their permission to run resources), and declares
+//     them lost. It exists only while this node is DC. It treats a node that does not work like a silent one.
+//
+// The code here feeds the first, and passes its verdicts to the second. It runs under the heartbeater's lock, and must
+// never wait.
 
-// checkHealth hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
-// leader that cannot commit never becomes DC, and must still step down.
+// checkHealth is called once per beat. It judges all nodes, and steps down if this node is the one that is at fault.
 func (h *heartbeater) checkHealth() {
-	if h.dc.Elected == 0 {
+	if isLeader := h.dc.Elected != 0; !isLeader {
 		h.health = nil
 		return
 	}
 	if h.health == nil || h.health.Term() != h.dc.Term {
 		h.health = lease.NewHealth(h.timing, h.name, h.dc.Term, h.dc.Elected)
 	}
-	if h.dc.Apart {
+	if h.dc.Apart { // this machine has lost its only peer, and leads only itself
 		return
 	}
 	now := h.clock()
 	peers := h.fabric.Peers()
 	for _, name := range peers {
-		h.health.Observe(name, h.store.Replication(h.dc.Term, name))
-		if h.checker.requestsFail(name) {
-			h.health.RequestCheck(name)
-		}
-		if h.health.BeginCheck(now, name) {
-			h.check(name)
-		}
+		h.observePeer(now, name)
 	}
 	h.health.SetOwnDiskStalls(h.store.RidesOutStall())
-	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.permit.Remaining() == 0)
-	if why != "" && h.store.StepDown(h.dc.Term) {
-		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
+
+	isDC := h.detector != nil
+	isDCWithoutOwnLease := isDC && h.permit.Remaining() == 0
+	reasonToStepDown := h.health.Judge(now, h.store.Voters(), isDCWithoutOwnLease)
+	if reasonToStepDown != "" && h.store.StepDown(h.dc.Term) {
+		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections",
+			"reason", string(reasonToStepDown), "term", h.dc.Term)
 	}
-	if h.detector == nil {
-		return
-	}
-	for _, name := range peers { // also for silent nodes: a node is found to be flapping during an absence
-		h.detector.SetVerdict(name, h.health.Verdict(now, name))
+	if isDC {
+		for _, name := range peers { // silent nodes too: a node is found to be flapping during one of its absences
+			h.detector.SetVerdict(name, h.health.Verdict(now, name))
+		}
 	}
 }
 
-// check tests the TCP path to a node in the background. A fenced node that passes it and runs nothing may be heard again.
-func (h *heartbeater) check(node string) {
-	health := h.health
+// observePeer records whether a node stores the log and answers requests. It tests the TCP path if that is due.
+func (h *heartbeater) observePeer(now time.Duration, node string) {
+	h.health.Observe(node, h.store.Replication(h.dc.Term, node))
+	if h.checker.requestsFail(node) {
+		h.health.RequestCheck(node)
+	}
+	if h.health.BeginCheck(now, node) {
+		h.startPathCheck(node)
+	}
+}
+
+// startPathCheck tests the TCP path to a node in the background. The detector ignores the beats of a node that was
+// fenced. If such a node passes the check and runs nothing, its beats may count again (rule W4).
+func (h *heartbeater) startPathCheck(node string) {
+	healthAtStart := h.health // an election during the check replaces h.health
 	h.workers.Go(func() {
-		a, found := h.checker.check(h.runCtx, node, h.timing.CheckWithin())
+		answer, fault := h.checker.check(h.runCtx, node, h.timing.CheckWithin())
 		h.update(func() {
-			if health.EndCheck(node, found) && a.Idle && health == h.health && h.detector != nil {
-				h.detector.NoteIdleRun(node, a.Incarnation)
+			passed := healthAtStart.EndCheck(node, fault)
+			isDCOfSameTerm := h.health == healthAtStart && h.detector != nil
+			if passed && answer.Idle && isDCOfSameTerm {
+				h.detector.NoteIdleRun(node, answer.Incarnation)
 			}
 		})
 	})
 }
 
-// updateHealth passes a beat to lease.Health, and its verdict to the detector. Call it before the detector gets the beat.
-func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
-	if h.health == nil || b.Node == h.name {
+// updateHealth judges a node whose beat has just arrived. Call it before the detector gets the beat, so that a node
+// that does not work gets no lease.
+func (h *heartbeater) updateHealth(now time.Duration, beat lease.Beat) {
+	node := beat.Node
+	if h.health == nil || node == h.name {
 		return
 	}
-	h.health.Beat(now, b, h.detector != nil && h.detector.Ignores(b.Node, b.Incarnation))
-	if h.detector == nil {
+	isDC := h.detector != nil
+	isIgnored := isDC && h.detector.Ignores(node, beat.Incarnation)
+	h.health.Beat(now, beat, isIgnored)
+	if !isDC {
 		return
 	}
-	if h.expected[b.Node].gone { // a returning node should not have to wait for the next checkHealth
-		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
-		h.health.ForgetAbsences(b.Node)
+	if h.expected[node].gone { // the node is returning, and should not have to wait for the next checkHealth
+		h.health.Observe(node, h.store.Replication(h.term, node))
+		h.health.ForgetAbsences(node)
 	}
-	h.detector.SetVerdict(b.Node, h.health.Verdict(now, b.Node))
+	h.detector.SetVerdict(node, h.health.Verdict(now, node))
 }
 
-// postConditions reports to the controller what has changed about the nodes' leases and disks.
+// postConditions reports changes of the nodes' leases and disks to the controller, which plans where resources run.
 func (h *heartbeater) postConditions(now time.Duration) {
 	for _, name := range h.nodes {
 		condition := h.detector.Condition(now, name)
@@ -91,17 +113,17 @@ func (h *heartbeater) postConditions(now time.Duration) {
 	}
 }
 
-// describeTrouble adds to the status of a node what keeps it from working. Only the leader knows that.
-func (h *heartbeater) describeTrouble(s *api.NodeStatus) {
+// describeFault adds to the status of a node what keeps it from working. Unlike the rest, it takes the lock itself.
+func (h *heartbeater) describeFault(status *api.NodeStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var lasted time.Duration
-	s.Trouble, lasted = h.troubleOf(s.Name)
-	s.Stalled = api.FromDuration(lasted)
+	sentence, lasted := h.faultOf(status.Name)
+	status.Trouble, status.Stalled = sentence, api.FromDuration(lasted)
 }
 
-// troubleOf says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
-func (h *heartbeater) troubleOf(node string) (string, time.Duration) {
+// faultOf says what keeps a node from working, and for how long it has. The sentence is "" if nothing does, or if
+// this node is not the leader.
+func (h *heartbeater) faultOf(node string) (sentence string, lasted time.Duration) {
 	if h.health == nil || node == h.name {
 		return "", 0
 	}
@@ -109,39 +131,53 @@ func (h *heartbeater) troubleOf(node string) (string, time.Duration) {
 	if kind == lease.NoFault {
 		return "", 0
 	}
-	addr := h.fabric.Peer(node).Addr()
+	unreachableAddr := h.fabric.Peer(node).Addr()
 	if kind == lease.NoWayBack {
-		addr = h.fabric.Addr()
+		unreachableAddr = h.fabric.Addr()
 	}
-	_, port, _ := net.SplitHostPort(addr)
-	return fmt.Sprintf(faultTexts[kind], node, h.name, cmp.Or(port, "7737"), addr), lasted
+	const defaultPort = "7737"
+	_, port, _ := net.SplitHostPort(unreachableAddr)
+	return fmt.Sprintf(faultTexts[kind], node, h.name, cmp.Or(port, defaultPort), unreachableAddr), lasted
 }
 
-// faultTexts are the formats of those sentences. The arguments are the node, the DC, the port and the address.
+// faultTexts are the formats of those sentences. The arguments are the node [1], the DC [2], the port [3] and the
+// address [4].
 var faultTexts = [...]string{
-	lease.Deaf:        "Node %[1]s is sending heartbeats but is not receiving any from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
-	lease.NoDatagrams: "Node %[1]s responds to the DC (%[2]s) over TCP, but not over UDP: is UDP port %[3]s open on both nodes?",
-	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets get through (MTU)?",
-	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
-	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk on %[1]s hung, or is the network dropping full-sized packets (MTU)?",
-	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk on %[1]s full or broken?",
-	lease.DiskStalled: "Node %[1]s is not storing cluster changes, because its disk has stalled: check the storage of %[1]s.",
-	lease.Flapping:    "Node %[1]s keeps losing contact with the DC %[2]s, and may run resources again after 30 s without an interruption: check the cable, NIC and switch port of %[1]s, and whether systoled keeps crashing there.",
-	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
+	lease.Deaf: "Node %[1]s is sending heartbeats but is not receiving any from the DC %[2]s: " +
+		"is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
+	lease.NoDatagrams: "Node %[1]s responds to the DC (%[2]s) over TCP, but not over UDP: " +
+		"is UDP port %[3]s open on both nodes?",
+	lease.NoStreams: "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: " +
+		"is TCP port %[3]s open on %[1]s, and do full-sized packets get through (MTU)?",
+	lease.NoWayBack: "Node %[1]s cannot connect to the DC %[2]s: " +
+		"is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
+	lease.LogUnheard: "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: " +
+		"is the disk on %[1]s hung, or is the network dropping full-sized packets (MTU)?",
+	lease.LogRefused: "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: " +
+		"is the disk on %[1]s full or broken?",
+	lease.DiskStalled: "Node %[1]s is not storing cluster changes, because its disk has stalled: " +
+		"check the storage of %[1]s.",
+	lease.Flapping: "Node %[1]s keeps losing contact with the DC %[2]s, " +
+		"and may run resources again after 30 s without an interruption: " +
+		"check the cable, NIC and switch port of %[1]s, and whether systoled keeps crashing there.",
+	lease.Ignored: "Node %[1]s is responding, but the cluster ignores it, " +
+		"because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. " +
+		"Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 
 // withFaults adds the sentences about the nodes to the faults, and the faults to the warnings.
-func withFaults(s api.Status) api.Status {
-	for _, n := range s.Nodes {
-		if n.Trouble != "" {
-			s.Faults = append(s.Faults, n.Trouble)
+func withFaults(status api.Status) api.Status {
+	for _, node := range status.Nodes {
+		if node.Trouble != "" {
+			status.Faults = append(status.Faults, node.Trouble)
 		}
 	}
-	s.Warnings = append(s.Warnings, s.Faults...)
-	return s
+	status.Warnings = append(status.Warnings, status.Faults...)
+	return status
 }
 
 // unansweredDC is the warning of a node that has its lease from the DC, but gets no status from it.
 func unansweredDC(dc string) string {
-	return "The DC " + dc + " is not responding to this node over TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets get through (MTU)?"
+	return "The DC " + dc + " is not responding to this node over TCP, so this status may be out of date: " +
+		"are the cluster's ports open, and do full-sized packets get through (MTU)?"
 }

@@ -8,11 +8,12 @@ import (
 	"systole/crm/service/previous"
 )
 
-// keepPreviousMarks writes what a peer of the previous release expects in this node's state, until ctx is done.
+// keepPreviousMarks supports a rolling upgrade. A peer with the previous release recognizes an up-to-date node by marks
+// in that node's replicated state. This loop writes those marks whenever they are missing, until ctx is done.
 func (n *Node) keepPreviousMarks(ctx context.Context) {
 	for ctx.Err() == nil {
-		s := n.store.Snapshot()
-		if change := previous.MissingMarks(s.CIB, n.name, n.incarnation); change != nil {
+		snapshot := n.store.Snapshot()
+		if change := previous.MissingMarks(snapshot.CIB, n.name, n.incarnation); change != nil {
 			entry := n.gateway.entry(command.KindNode)
 			entry.Node = change
 			_, _ = n.gateway.propose(ctx, entry) // after an error the next round tries again
@@ -21,7 +22,7 @@ func (n *Node) keepPreviousMarks(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-s.Next:
+		case <-snapshot.Next:
 		}
 	}
 }

@@ -13,138 +13,162 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file supervises a third node that joins a pair. Until it votes, the cluster has three servers but two votes, and
-// survives no failure. So it is admitted only after checks (joincheck.go), and removed again if it does not catch up.
+// This file supervises a third node that joins a two-node cluster (a pair). A pair has its own rules for surviving a
+// failure, and they end as soon as raft has a third server. Until that server votes, the cluster survives no failure.
+// So the new node is admitted only after checks (joincheck.go), and is removed again if it does not catch up.
+//
+// All of this runs on the DC, the node that is elected to coordinate the cluster. Nodes that are meant to stay without
+// a vote do not count here; [store.Principals] leaves them out.
 
 const (
 	// pairSize is the number of raft servers in a pair.
 	pairSize = 2
-	// The pause before a node that was taken out may try again doubles each time, because each attempt suspends the two-node rules.
+
+	// A node that was removed must wait before it may try again. The pause doubles each time, because each attempt
+	// suspends the two-node rules.
 	firstBackoff = 15 * time.Second
 	maxBackoff   = 16 * time.Minute
 
-	lostOnProbation = "it stopped working before it had copied the cluster's log; check its disk, its network and the log of its systoled"
+	// lostOnProbation tells the administrator why such a node cannot join.
+	lostOnProbation = "it stopped working before it had copied the cluster's log; " +
+		"check its disk, its network and the log of its systoled"
 )
 
 // probation is what the DC remembers about nodes on their way to the third vote. The zero value is ready.
 type probation struct {
 	mu       sync.Mutex
-	attempts map[string]attempt // by node
+	attempts map[string]joinAttempt // by node
 }
 
-// attempt is the progress of one joining node.
-type attempt struct {
-	admitted bool      // this run of the daemon has admitted the node
-	term     uint64    // the term in which its progress is watched; 0 if it is not
-	applied  uint64    // its log index
-	advanced time.Time // when that last grew
-	backoff  time.Duration
-	retry    time.Time // when it may be admitted again
+// joinAttempt is the progress of one joining node.
+type joinAttempt struct {
+	admittedHere bool // this run of the daemon has admitted the node
+
+	watchedInTerm uint64    // the raft term in which the DC has measured the next two fields; 0 if it has not
+	appliedIndex  uint64    // how much of the log the node has applied
+	lastProgress  time.Time // when the node last made progress
+
+	backoff time.Duration // the pause after its last removal
+	retryAt time.Time     // the end of that pause
 }
 
-func (p *probation) of(node string) attempt {
+func (p *probation) get(node string) joinAttempt {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.attempts[node]
 }
 
-func (p *probation) set(node string, a attempt) {
+func (p *probation) set(node string, attempt joinAttempt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.attempts == nil {
-		p.attempts = map[string]attempt{}
+		p.attempts = map[string]joinAttempt{}
 	}
-	p.attempts[node] = a
+	p.attempts[node] = attempt
 }
 
-// refuseUnfitThirdNode returns an error if an entrant would end the pair without being able to vote.
-func (h *host) refuseUnfitThirdNode(ctx context.Context, e cluster.Entrant) error {
+// refuseUnfitThirdNode returns an error if a joining node would end the pair without being able to vote.
+func (h *host) refuseUnfitThirdNode(ctx context.Context, entrant cluster.Entrant) error {
 	servers := store.Principals(h.store.Servers())
-	member := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == e.Name })
-	if member || len(servers) != pairSize || h.voters.want <= pairSize {
+	isMember := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == entrant.Name })
+	becomesThirdVoter := !isMember && len(servers) == pairSize && h.voters.wantedVoters > pairSize
+	if !becomesThirdVoter {
 		return nil
 	}
 	peer := servers[0]
 	if peer.Node == h.name {
 		peer = servers[1]
 	}
-	last := h.probation.of(e.Name)
-	known := ""
+	previous := h.probation.get(entrant.Name)
+	knownBlocker := "" // a reason to refuse that needs no check
 	switch {
 	case !peer.Voter:
-		known = absentPeer(peer.Node)
-	case time.Now().Before(last.retry):
-		known = lostOnProbation
+		knownBlocker = absentPeer(peer.Node)
+	case time.Now().Before(previous.retryAt):
+		knownBlocker = lostOnProbation
 	}
-	found := h.joinChecker.vet(ctx, e, peer.Node, known)
-	if found != "" {
-		return &api.Error{Code: api.CodeTemporary, Message: found}
+	// vet is called even with a known blocker, because it also shows the blocker in the status of both machines.
+	if blocker := h.joinChecker.vet(ctx, entrant, peer.Node, knownBlocker); blocker != "" {
+		return &api.Error{Code: api.CodeTemporary, Message: blocker}
 	}
-	h.probation.set(e.Name, attempt{admitted: true, backoff: last.backoff})
+	h.probation.set(entrant.Name, joinAttempt{admittedHere: true, backoff: previous.backoff})
 	return nil
 }
 
-// evictStalledJoiners removes new servers that make no progress towards the third vote, so that the cluster is a pair again.
+// evictStalledJoiners removes new servers that make no progress towards the third vote, so that the cluster is a pair
+// again. heard has the last heartbeat of each node.
 func (h *host) evictStalledJoiners(ctx context.Context, heard map[string]beatInfo) {
 	servers := store.Principals(h.store.Servers())
-	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.voters.want > pairSize
-	for _, s := range servers {
-		switch {
-		case s.Voter:
-			h.probation.set(s.Node, attempt{})
-		case lacksThirdVote && h.stalls(s.Node, heard[s.Node].applied) && h.mayEvict(s.Node):
-			h.evict(ctx, s)
+	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.voters.wantedVoters > pairSize
+	for _, server := range servers {
+		if server.Voter {
+			h.probation.set(server.Node, joinAttempt{}) // its probation is over
+			continue
+		}
+		if !lacksThirdVote {
+			continue
+		}
+		lastProgress := h.trackProgress(server.Node, heard[server.Node].applied)
+		hasStalled := time.Since(lastProgress) > h.timing.NoProgressTimeout
+		if hasStalled && h.mayEvict(server.Node) {
+			h.evict(ctx, server)
 		}
 	}
 }
 
-// stalls records how much of the log a joining node has applied, and reports whether it has made no progress for too long.
-func (h *host) stalls(node string, applied uint64) bool {
-	a := h.probation.of(node)
+// trackProgress records how much of the log a joining node has applied, and returns when it last made progress.
+func (h *host) trackProgress(node string, appliedIndex uint64) time.Time {
+	attempt := h.probation.get(node)
 	term := h.store.DC().Term
-	log := h.store.Replication(term, node)
-	loadsSnapshot := log.LogOwedSince > h.clock()
-	catchesUp := !log.HasWholeLog && applied > a.applied
-	if a.term != term || loadsSnapshot || catchesUp {
-		a.term = term
-		a.applied = applied
-		a.advanced = time.Now()
-		h.probation.set(node, a)
+	replication := h.store.Replication(term, node)
+	isNewTerm := attempt.watchedInTerm != term
+	loadsSnapshot := replication.LogOwedSince > h.clock() // that time is in the future while the node loads a snapshot
+	catchesUp := !replication.HasWholeLog && appliedIndex > attempt.appliedIndex
+	if isNewTerm || loadsSnapshot || catchesUp {
+		attempt.watchedInTerm = term
+		attempt.appliedIndex = appliedIndex
+		attempt.lastProgress = time.Now()
+		h.probation.set(node, attempt)
 	}
-	return time.Since(a.advanced) > h.timing.NoProgressTimeout
+	return attempt.lastProgress
 }
 
 // mayEvict reports whether a node is new, and is known to run nothing.
 func (h *host) mayEvict(node string) bool {
 	c := h.cib()
 	record := command.RecordOf(c, node)
-	isNew := record.Incarnation == 0 || h.probation.of(node).admitted
-	return isNew && (record.Silent() || command.IsWitness(nodeElement(c, node)))
+	neverJoined := record.Incarnation == 0 // no run of its daemon is on record
+	isNew := neverJoined || h.probation.get(node).admittedHere
+	runsNothing := record.Silent() || command.IsWitness(nodeElement(c, node))
+	return isNew && runsNothing
 }
 
 // evict undoes Admit. The node keeps its certificate, and asks again.
-func (h *host) evict(ctx context.Context, s store.Server) {
-	backoff := min(max(firstBackoff, 2*h.probation.of(s.Node).backoff), maxBackoff)
+func (h *host) evict(ctx context.Context, server store.Server) {
+	node := server.Node
+	backoff := min(max(firstBackoff, 2*h.probation.get(node).backoff), maxBackoff)
 	var err error
-	if hasSettings(nodeElement(h.cib(), s.Node)) {
-		err = h.store.Remove(ctx, s.ID)
+	if hasSettings(nodeElement(h.cib(), node)) {
+		err = h.store.Remove(ctx, server.ID) // only from raft, so that the settings are kept
 	} else {
-		err = h.Remove(ctx, s.Node)
+		err = h.Remove(ctx, node) // from the configuration too
 	}
 	if err != nil {
-		h.log.Warn("a new node is not working and could not be taken out of the cluster again", "node", s.Node, "err", err)
+		h.log.Warn("a new node is not working and could not be taken out of the cluster again",
+			"node", node, "err", err)
 		return
 	}
-	h.probation.set(s.Node, attempt{backoff: backoff, retry: time.Now().Add(backoff)})
-	h.joinChecker.note(s.Node, lostOnProbation)
-	h.log.Warn("a new node is not working and was taken out of the cluster again", "node", s.Node, "again", backoff.String())
+	h.probation.set(node, joinAttempt{backoff: backoff, retryAt: time.Now().Add(backoff)})
+	h.joinChecker.note(node, lostOnProbation)
+	h.log.Warn("a new node is not working and was taken out of the cluster again",
+		"node", node, "again", backoff.String())
 }
 
-// nodeElement is a node's part of the configuration; an empty element if it has none.
+// nodeElement returns a node's part of the configuration; an empty element if it has none.
 func nodeElement(c *cib.CIB, name string) *cib.Element {
-	for e := range command.ClusterNodes(c) {
-		if e.Get("uname") == name {
-			return e
+	for element := range command.ClusterNodes(c) {
+		if element.Get("uname") == name {
+			return element
 		}
 	}
 	return cib.New("node")
@@ -153,7 +177,7 @@ func nodeElement(c *cib.CIB, name string) *cib.Element {
 // hasSettings reports whether an administrator has given a node attributes, which must not be lost.
 func hasSettings(node *cib.Element) bool {
 	if command.MadeWitness(node) {
-		node = command.AsWitness(node, false)
+		node = command.AsWitness(node, false) // leave out the attributes with which the daemon marks a witness
 	}
 	return len(node.Children()) > 0
 }

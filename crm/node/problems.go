@@ -25,96 +25,89 @@ import (
 	"systole/crm/view/health"
 )
 
-// This file finds what is wrong now, for "crm health". It collects the facts that crm/view/health evaluates, and adds the
-// problems that only this node sees.
+// This file finds what is wrong now, for "crm health" and the alerts. There are two sources:
+//
+//   - Problems of the cluster follow from the CIB (the replicated configuration and status). This file collects the
+//     facts, and crm/view/health evaluates them.
+//   - Local problems, such as a full disk, are seen only by this node.
+//
+// The DC is the node that is elected to coordinate the cluster. A pair is a two-node cluster.
 
 // startupGrace is how long a new daemon may be without a majority before that is a problem: the others may be booting.
 const startupGrace = 30 * time.Second
 
-// problemMonitor finds problems, and announces them (announce.go). Nothing waits for it, and it needs no DC and no log.
+// problemMonitor finds problems, and announces them (announce.go). Nothing waits for it, and it works without a DC.
 type problemMonitor struct {
 	name    string
-	started time.Time
+	started time.Time // when the daemon started
 	timing  lease.Timing
 	store   diskReport
 	cib     func() *cib.CIB
 	mode    func() pair.Mode
 
-	overview  *overview
-	history   *history
-	notifier  *alerts.Dispatcher // nil without alerts
-	peers     caller
-	stayedOff func() []problem.Problem
+	overview  *overview                // the parts that the status reads
+	history   *history                 // the events, which include the problems that any node has announced
+	notifier  *alerts.Dispatcher       // nil without alerts
+	peers     caller                   // sends requests to other nodes
+	stayedOff func() []problem.Problem // the nodes that this one has fenced, and not switched on again
 
-	forecaster forecaster
-	services   atomic.Pointer[namedServices]
+	forecaster   forecaster // predicts whether a failover would work
+	serviceIndex atomic.Pointer[serviceIndex]
 
 	mu        sync.Mutex          // guards the rest; never held during an evaluation or a request
 	book      problem.Book        // the problems that this node has announced
 	silent    []string            // the voters that did not answer when they were last asked; nil with a DC
-	serving   map[string][]string // see health.Facts
-	skew      clockSkew
-	hadQuorum bool // this run of the daemon has had quorum
+	serving   map[string][]string // by node, the resources that it says it runs; nil with a DC (serving.go)
+	skew      clockSkew           // how far this machine's clock is from those of the others
+	hadQuorum bool                // at any time in this run of the daemon
 }
 
 // Problems implements apiserver.Backend.
-func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
-	_, open := l.forecastAndProblems(ctx)
+func (m *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
+	_, open := m.forecastAndProblems(ctx)
 	return open, nil
 }
 
-// forecastAndProblems returns the plain forecast and the open problems.
-func (l *problemMonitor) forecastAndProblems(ctx context.Context) (forecast.Forecast, []problem.Problem) {
-	l.noteServing(ctx)
-	j := l.findProblems(l.overview.local.shownCIB(l.overview.gateway.awaitOwnWrites(ctx)), 0)
-	return j.forecast, l.withAnnounced(slices.Concat(j.found, l.localProblems(), l.tooSlow(), l.stillOff(ctx)))
+// forecastAndProblems evaluates the current state afresh. The forecast does not yet take the problems into account.
+func (m *problemMonitor) forecastAndProblems(ctx context.Context) (forecast.Forecast, []problem.Problem) {
+	m.noteServing(ctx)
+	const maxForecastAge = 0 // a user is asking, so an outdated forecast will not do
+	cluster := m.findProblems(m.overview.local.shownCIB(m.overview.gateway.awaitOwnWrites(ctx)), maxForecastAge)
+	found := slices.Concat(cluster.found, m.localProblems(), m.tooSlow(), m.offSinceClusterRestart(ctx))
+	return cluster.forecast, m.withAnnounced(found)
 }
 
-// stillOff finds, after a restart of the whole cluster, the nodes that have not returned. The CIB still has them online.
-func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
-	if time.Since(l.started) > startupGrace || !l.overview.local.hasQuorum() || l.store.DC().Apart {
-		return nil
+// withAnnounced merges the problems found here with those that this node or another has announced.
+func (m *problemMonitor) withAnnounced(found []problem.Problem) []problem.Problem {
+	m.mu.Lock()
+	announcedHere := m.book.Open()
+	m.mu.Unlock()
+	announced := append(m.history.events.OpenProblems(), announcedHere...)
+	isOtherOnlineNode := func(node string) bool { // only such a node keeps its announcements up to date
+		return node != m.name && m.overview.local.hasQuorum() && command.RecordOf(m.cib(), node).Online
 	}
-	unheard := l.overview.local.unheard()
-	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(l.cib(), s.Node).Online }
-	for _, node := range l.whoIsSilent(ctx, mayBeOff) {
-		all = append(all, problem.Problem{
-			Kind: problem.NodeOffline, Subject: node, Nodes: []string{node},
-			Severity: problem.Warning, Handling: problem.Recovering,
-			Summary: "Node " + node + " is not responding", Cause: "It is listed as online until its ride-out has ended.",
-		})
-	}
-	return all
+	return m.withServices(problem.Merge(found, announced, isOtherOnlineNode))
 }
 
-// withAnnounced merges the problems found here with those that were announced.
-func (l *problemMonitor) withAnnounced(found []problem.Problem) []problem.Problem {
-	l.mu.Lock()
-	mine := l.book.Open()
-	l.mu.Unlock()
-	return l.withServices(problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
-		return node != l.name && l.overview.local.hasQuorum() && command.RecordOf(l.cib(), node).Online
-	}))
-}
-
-// namedServices is the catalog of one configuration.
-type namedServices struct {
+// serviceIndex says which service each resource belongs to. It is cached for one configuration.
+type serviceIndex struct {
 	catalog.Index
-	of *cib.Element
+	configuration *cib.Element
 }
 
-// withServices fills in the services that each problem affects, and returns all.
-func (l *problemMonitor) withServices(all []problem.Problem) []problem.Problem {
-	if len(all) == 0 {
-		return all
+// withServices fills in the services that each problem affects. It changes the problems in place, and returns them.
+func (m *problemMonitor) withServices(problems []problem.Problem) []problem.Problem {
+	if len(problems) == 0 {
+		return problems
 	}
-	c, known := l.cib(), l.services.Load()
-	if conf := c.Configuration(); known == nil || known.of != conf {
-		known = &namedServices{catalog.NewIndex(status.Unpack(c.Root().WithChildren(conf), time.Now())), conf}
-		l.services.Store(known)
+	c, index := m.cib(), m.serviceIndex.Load()
+	if configuration := c.Configuration(); index == nil || index.configuration != configuration {
+		withoutStatus := c.Root().WithChildren(configuration)
+		index = &serviceIndex{catalog.NewIndex(status.Unpack(withoutStatus, time.Now())), configuration}
+		m.serviceIndex.Store(index)
 	}
-	known.NameServices(all)
-	return all
+	index.NameServices(problems)
+	return problems
 }
 
 // evaluation is the result of evaluating one CIB.
@@ -124,130 +117,198 @@ type evaluation struct {
 	outdated bool // the forecast is that of an earlier CIB
 }
 
-// findProblems finds the problems in a CIB, reusing a forecast up to forecastAge old. A panic of the scheduler becomes a problem.
-func (l *problemMonitor) findProblems(c *cib.CIB, forecastAge time.Duration) (j evaluation) {
+// findProblems finds the problems of the cluster in a CIB. It may reuse a forecast up to maxForecastAge old. A panic of
+// the scheduler, which makes the forecast, becomes a problem.
+func (m *problemMonitor) findProblems(c *cib.CIB, maxForecastAge time.Duration) (result evaluation) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
-			j.found = l.machineWarning("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
+			result.found = m.machineWarning("scheduler", "The state of the cluster cannot be determined",
+				fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
 		}
 	}()
-	v := l.overview
-	f := health.Facts{Node: l.name, Now: time.Now(), Fencings: v.controllerState.Load().Fencings, Departed: l.history.events.Departed()}
-	l.mu.Lock()
-	f.Silent, f.Starting = l.silent, !l.hadQuorum && time.Since(l.started) < startupGrace
-	f.Serving = l.serving
-	l.mu.Unlock()
-	f.RidingOut = v.permit.RidesOut()
-	f.Answering = v.liveness.answering()
-	f.Past = l.history.events.Past(f.Now)
-	if r := l.mode(); r.Paired {
-		f.Pair = &r.Report
-		f.Scope = r.Scope
+	facts := m.collectFacts(c)
+	if facts.PairWithoutDC == nil { // otherwise nobody updates the CIB, and a forecast would be wrong
+		result.forecast, result.outdated = m.forecaster.get(m.forecastFacts(facts.Status, facts.Pair), maxForecastAge)
 	}
-	f.Status = status.Unpack(c.Root(), f.Now)
-	f.Auxiliaries, f.PairWithoutDC = v.local.auxiliaries(), v.local.pairWithoutDC()
-	if f.PairWithoutDC == nil { // otherwise the CIB is outdated
-		j.forecast, j.outdated = l.forecaster.get(l.forecastFacts(f.Status, f.Pair), forecastAge)
+	facts.Forecast = result.forecast
+	result.found = health.Find(facts)
+	if warnings := m.overview.unmanaged.warnings(); warnings != nil {
+		result.found = append(result.found, problem.Problem{
+			Kind: problem.Down, Subject: "unmanaged resources",
+			Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Summary: "Unmanaged resources were stopped", Cause: strings.Join(warnings, " "),
+		})
 	}
-	f.Forecast = j.forecast
-	j.found = health.Find(f)
-	if w := v.unmanaged.warnings(); w != nil {
-		j.found = append(j.found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
+	return result
+}
+
+// collectFacts returns all that crm/view/health needs, except for the forecast.
+func (m *problemMonitor) collectFacts(c *cib.CIB) health.Facts {
+	facts := health.Facts{
+		Node:     m.name,
+		Now:      time.Now(),
+		Fencings: m.overview.controllerState.Load().Fencings,
+		Departed: m.history.events.Departed(),
 	}
-	return j
+	m.mu.Lock()
+	facts.Silent = m.silent
+	facts.Starting = !m.hadQuorum && time.Since(m.started) < startupGrace
+	facts.Serving = m.serving
+	m.mu.Unlock()
+	facts.RidingOut = m.overview.permit.RidesOut()
+	facts.Answering = m.overview.liveness.answering()
+	facts.Past = m.history.events.Past(facts.Now)
+	if mode := m.mode(); mode.Paired {
+		facts.Pair = &mode.Report
+		facts.Scope = mode.Scope
+	}
+	facts.Status = status.Unpack(c.Root(), facts.Now)
+	facts.Auxiliaries = m.overview.local.auxiliaries()
+	facts.PairWithoutDC = m.overview.local.pairWithoutDC()
+	return facts
 }
 
 // localProblems returns the problems that only this node sees.
-func (l *problemMonitor) localProblems() []problem.Problem {
-	v := l.overview
-	all := slices.Concat(v.cfg.Problems(), l.notifier.Undelivered(), l.stayedOff(), l.addressLost(), l.wrongClock(),
-		l.badDisk(),
-		l.machineWarning("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
-	if r := l.mode(); r.Paired {
-		all = append(all, l.machineWarning(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
+func (m *problemMonitor) localProblems() []problem.Problem {
+	problems := slices.Concat(
+		m.overview.cfg.Problems(),
+		m.notifier.Undelivered(),
+		m.stayedOff(),
+		m.addressLost(),
+		m.wrongClock(),
+		m.badDisk(),
+		m.machineWarning("discarded", "Node "+m.name+" took the configuration of the other node, and saved its own",
+			m.overview.discardedConfigWarnings()...),
+	)
+	if mode := m.mode(); mode.Paired {
+		problems = append(problems, m.machineWarning(forecast.TieBreakerSubject,
+			"Node "+m.name+" has no usable tie-breaker", mode.Report.Warnings()...)...)
 	}
-	if l.store.DC().Active { // the peer has the same warnings, so only the DC reports them
-		all = append(all, l.machineWarning("new node", "A new node cannot join the cluster", v.joinChecker.warnings()...)...)
+	if m.store.DC().Active { // the peer has the same warnings, so only the DC reports them
+		problems = append(problems, m.machineWarning("new node",
+			"A new node cannot join the cluster", m.overview.joinChecker.warnings()...)...)
 	}
-	for _, name := range command.NodeNames(l.cib()) { // nodes that send beats but do not work; only the leader knows of them
-		n := api.NodeStatus{Name: name}
-		if v.heartbeater.describeTrouble(&n); n.Trouble != "" {
-			all = append(all, l.machineWarning(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
-		}
-	}
-	return all
+	return append(problems, m.brokenNodes()...)
 }
 
-// badDisk is the problem of the disk that holds the store.
-func (l *problemMonitor) badDisk() []problem.Problem {
-	warnings := strings.ReplaceAll(strings.Join(l.store.DiskWarnings(), " "), "this node", l.name)
+// brokenNodes returns the nodes that send heartbeats, but do not work. Only the leader knows of them.
+func (m *problemMonitor) brokenNodes() (problems []problem.Problem) {
+	for _, name := range command.NodeNames(m.cib()) {
+		node := api.NodeStatus{Name: name}
+		m.overview.heartbeater.describeFault(&node)
+		if node.Trouble != "" {
+			summary := "Node " + name + " is responding, but is not working properly"
+			problems = append(problems, m.machineWarning(name, summary, node.Trouble)...)
+		}
+	}
+	return problems
+}
+
+// badDisk returns a problem if the disk that holds the replicated log is full, slow or broken.
+func (m *problemMonitor) badDisk() []problem.Problem {
+	// The problem is shown on other nodes too, where "this node" would be wrong.
+	warnings := strings.ReplaceAll(strings.Join(m.store.DiskWarnings(), " "), "this node", m.name)
 	if warnings == "" {
 		return nil
 	}
-	state, mountPoint := l.store.DiskState()
-	found := l.machineWarning("disk", "The disk on node "+l.name+" is "+state, warnings)
-	if p := &found[0]; mountPoint != "" {
-		p.Cause += " Users notice it only if a service writes to " + mountPoint + " too."
-		p.Command = "df -h " + mountPoint
+	state, mountPoint := m.store.DiskState()
+	problems := m.machineWarning("disk", "The disk on node "+m.name+" is "+state, warnings)
+	if mountPoint != "" {
+		disk := &problems[0]
+		disk.Cause += " Users notice it only if a service writes to " + mountPoint + " too."
+		disk.Command = "df -h " + mountPoint
 		if strings.Contains(warnings, "inodes") {
-			p.Command = "df -i " + mountPoint
+			disk.Command = "df -i " + mountPoint
 		}
-		p.Remedy = `"` + p.Command + `" shows the free space.`
+		disk.Remedy = `"` + disk.Command + `" shows the free space.`
 	}
-	return found
+	return problems
 }
 
-// addressLost returns a problem if this machine lacks its cluster address and has lost contact. Behind NAT, the lack is normal.
-func (l *problemMonitor) addressLost() []problem.Problem {
-	l.mu.Lock()
-	unanswered := l.silent != nil
-	l.mu.Unlock()
-	r, lost := l.mode(), l.overview.cfg.LostAddress
-	isApart := unanswered || r.Paired && r.Report.Shown() != pair.ShownTogether
-	if !isApart || lost == nil {
+// addressLost returns a problem if this machine lacks its cluster address. That is normal behind NAT, so it counts only
+// while the machine has lost contact with other nodes.
+func (m *problemMonitor) addressLost() []problem.Problem {
+	m.mu.Lock()
+	votersAreSilent := m.silent != nil
+	m.mu.Unlock()
+	mode := m.mode()
+	pairIsApart := mode.Paired && mode.Report.Shown() != pair.ShownTogether
+	hasLostContact := votersAreSilent || pairIsApart
+	if !hasLostContact || m.overview.cfg.LostAddress == nil {
 		return nil
 	}
-	advice := lost()
+	advice := m.overview.cfg.LostAddress()
 	if advice == "" {
 		return nil
 	}
-	return l.machineWarning("address", "Node "+l.name+" does not have its cluster address", advice)
+	return m.machineWarning("address", "Node "+m.name+" does not have its cluster address", advice)
 }
 
-// tooSlow is the problem of a machine that cannot keep its timing.
-func (l *problemMonitor) tooSlow() []problem.Problem {
-	v := l.overview
-	worst := v.measured()
-	if !lease.Endangered(l.timing, worst, v.heartbeater.meter.usual()) {
+// tooSlow returns a problem if this machine's delays put its heartbeats at risk.
+func (m *problemMonitor) tooSlow() []problem.Problem {
+	worst := m.overview.measured()
+	if !lease.Endangered(m.timing, worst, m.overview.heartbeater.meter.usual()) {
 		return nil
 	}
-	return l.machineWarning("timing", "Node "+l.name+" is too slow for the cluster's timing", lease.TooSlow(l.timing, worst))
+	summary := "Node " + m.name + " is too slow for the cluster's timing"
+	return m.machineWarning("timing", summary, lease.TooSlow(m.timing, worst))
 }
 
-// machineWarning returns one warning about this machine with the sentences as its cause, or nil if there are none.
-func (l *problemMonitor) machineWarning(subject, summary string, sentences ...string) []problem.Problem {
+// machineWarning returns one warning about this machine, with the sentences as its cause; nil if there are none.
+func (m *problemMonitor) machineWarning(subject, summary string, sentences ...string) []problem.Problem {
 	if len(sentences) == 0 {
 		return nil
 	}
-	return []problem.Problem{{Kind: problem.Machine, Subject: subject, SeenBy: l.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: summary, Cause: strings.Join(sentences, " "), Nodes: []string{l.name}}}
+	return []problem.Problem{{
+		Kind: problem.Machine, Subject: subject, SeenBy: m.name, Nodes: []string{m.name},
+		Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: summary, Cause: strings.Join(sentences, " "),
+	}}
 }
 
-// whoIsSilent asks some servers whether they are there. Without a DC nobody records that, and gossip is many seconds late.
-func (l *problemMonitor) whoIsSilent(ctx context.Context, asked func(store.Server) bool) (silent []string) {
+// offSinceClusterRestart finds the nodes that have not returned after a restart of the whole cluster. The CIB lists
+// them as online until their grace period (the ride-out) has ended.
+func (m *problemMonitor) offSinceClusterRestart(ctx context.Context) (problems []problem.Problem) {
+	hasJustStarted := time.Since(m.started) <= startupGrace
+	isInWorkingCluster := m.overview.local.hasQuorum() && !m.store.DC().Apart
+	if !hasJustStarted || !isInWorkingCluster {
+		return nil
+	}
+	unheard := m.overview.local.unheard()
+	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(m.cib(), s.Node).Online }
+	for _, node := range m.whoIsSilent(ctx, mayBeOff) {
+		problems = append(problems, problem.Problem{
+			Kind: problem.NodeOffline, Subject: node, Nodes: []string{node},
+			Severity: problem.Warning, Handling: problem.Recovering,
+			Summary: "Node " + node + " is not responding",
+			Cause:   "It is listed as online until its ride-out has ended.",
+		})
+	}
+	return problems
+}
+
+// whoIsSilent pings the other servers for which shouldAsk is true, and returns those that do not answer. Without a DC
+// nobody records which nodes are up, and the gossip protocol is many seconds late.
+func (m *problemMonitor) whoIsSilent(ctx context.Context, shouldAsk func(store.Server) bool) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(l.store.Servers()), func(s store.Server) bool { return !asked(s) || s.Node == l.name })
-	failures := make([]error, len(others))
-	var wait sync.WaitGroup
-	for i, s := range others {
-		wait.Go(func() { failures[i] = l.peers.call(ctx, s.Node, "/rpc/index", struct{}{}, nil) })
+	var nodes []string
+	for _, server := range m.store.Servers() {
+		if shouldAsk(server) && server.Node != m.name {
+			nodes = append(nodes, server.Node)
+		}
 	}
-	wait.Wait()
-	for i, err := range failures {
-		if _, refused := errors.AsType[*refusal](err); !refused && !transport.Answered(err) {
-			silent = append(silent, others[i].Node)
+	errs := make([]error, len(nodes))
+	var requests sync.WaitGroup
+	for i, node := range nodes {
+		// Any cheap request will do as a ping, because a refusal is an answer too.
+		requests.Go(func() { errs[i] = m.peers.call(ctx, node, "/rpc/index", struct{}{}, nil) })
+	}
+	requests.Wait()
+	for i, err := range errs {
+		_, refused := errors.AsType[*refusal](err)
+		if answered := refused || transport.Answered(err); !answered {
+			silent = append(silent, nodes[i])
 		}
 	}
 	slices.SortFunc(silent, status.CompareNames)

@@ -9,8 +9,8 @@ import (
 	"systole/crm/control/forecast"
 )
 
-// This file delays the all-clear after an outage: a service that has started again counts as down until its virtual IP has
-// answered a client check.
+// This file delays the all-clear after an outage. A service that the cluster has started again counts as down until its
+// virtual IP has answered a check, which connects to it as a client would.
 
 // servingTimeout bounds that wait. An address that has not answered by then is a problem of its own.
 const servingTimeout = 40 * time.Second
@@ -18,33 +18,50 @@ const servingTimeout = 40 * time.Second
 // lastOutages has the time at which each service was last found to be down.
 type lastOutages map[string]time.Time
 
-// notYetServing returns an outage for each service that runs again, but has not answered a check yet. It also updates down.
-func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, found []problem.Problem) (all []problem.Problem) {
-	l.mu.Lock()
-	announced := l.book.AwaitsRepair()
-	l.mu.Unlock()
-	if !announced || l.overview.cfg.Assess == nil {
+// notYetServing returns an outage for each service that runs again, but has not answered a check yet. found has the
+// problems of this round. The caller keeps lastDown between rounds, and notYetServing updates it.
+func (m *problemMonitor) notYetServing(
+	ctx context.Context, lastDown lastOutages, found []problem.Problem,
+) (outages []problem.Problem) {
+	m.mu.Lock()
+	allClearIsOwed := m.book.AwaitsRepair()
+	m.mu.Unlock()
+	checkServices := m.overview.cfg.Assess
+	if !allClearIsOwed || checkServices == nil {
 		return nil
 	}
-	now := time.Now()
-	maps.DeleteFunc(down, func(_ string, at time.Time) bool { return now.Sub(at) > servingTimeout })
-	started := maps.Clone(down)
+	restarted := lastDown.update(time.Now(), found)
+	if len(restarted) == 0 {
+		return nil
+	}
+	// Only the checks' results (the conditions) are needed, so the forecast to be completed is empty.
+	for _, checked := range checkServices(ctx, forecast.Forecast{}, nil).Conditions {
+		_, wasRestarted := restarted[checked.Service]
+		serving := checked.Serving.Status
+		lacksAnswer := serving == forecast.ConditionUnknown || serving == forecast.ConditionFalse
+		if wasRestarted && lacksAnswer {
+			outages = append(outages, problem.Problem{
+				Kind: problem.Unanswered, Subject: checked.Service, Severity: problem.Critical,
+				Services: []string{checked.Service},
+			})
+		}
+	}
+	return outages
+}
+
+// update records the services that the problems show as down. It returns those that were down within servingTimeout,
+// and no longer are.
+func (o lastOutages) update(now time.Time, found []problem.Problem) (restarted lastOutages) {
+	maps.DeleteFunc(o, func(_ string, downAt time.Time) bool { return now.Sub(downAt) > servingTimeout })
+	restarted = maps.Clone(o)
 	for _, p := range found {
-		for _, name := range p.Services {
-			if p.Severity == problem.Critical {
-				down[name] = now
-				delete(started, name)
-			}
+		if p.Severity != problem.Critical {
+			continue
+		}
+		for _, service := range p.Services {
+			o[service] = now
+			delete(restarted, service)
 		}
 	}
-	if len(started) == 0 {
-		return nil
-	}
-	for _, v := range l.overview.cfg.Assess(ctx, forecast.Forecast{}, nil).Conditions {
-		_, awaited := started[v.Service]
-		if awaited && (v.Serving.Status == forecast.ConditionUnknown || v.Serving.Status == forecast.ConditionFalse) {
-			all = append(all, problem.Problem{Kind: problem.Unanswered, Subject: v.Service, Severity: problem.Critical, Services: []string{v.Service}})
-		}
-	}
-	return all
+	return restarted
 }

@@ -15,20 +15,22 @@ import (
 	"systole/resources"
 )
 
-// This file has a running service read its configuration again (crm resource reload). The DC takes no part, and the CIB does not change.
+// This file makes a running service read its configuration again ("crm resource reload"). The request goes straight to
+// the node that runs the service. The scheduler takes no part, and the cluster's state does not change.
 
 const pathReload = "/rpc/reload"
 
-// reloadQueueTime is how long another node may take, beyond the reload's own timeout, for the operations that are ahead of it.
+// reloadQueueTime is how long a reload on another node may wait for the operations that are ahead of it there.
 const reloadQueueTime = 2 * time.Minute
 
-// Resource implements apiserver.Backend.
-func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
-	if r.Verb != api.ResourceReload {
-		return b.documents.Resource(ctx, r)
+// Resource implements apiserver.Backend. It handles a reload, and leaves the other verbs to resource.go.
+func (b backend) Resource(ctx context.Context, request api.ResourceRequest) (api.ResourceReply, error) {
+	if request.Verb != api.ResourceReload {
+		return b.documents.Resource(ctx, request)
 	}
-	target := api.ResourceOnNode{Resource: r.Resource, Node: cmp.Or(r.Node, b.intake.name)}
-	if err := b.intake.reloadOn(ctx, b.fences.peers, target); err != nil {
+	thisNode := b.intake.name
+	target := api.ResourceOnNode{Resource: request.Resource, Node: cmp.Or(request.Node, thisNode)}
+	if err := b.intake.reloadOn(ctx, b.fences.peers, target); err != nil { // that client is the one for slow requests
 		return api.ResourceReply{}, err
 	}
 	return api.ResourceReply{Done: []api.ResourceOnNode{target}}, nil
@@ -39,15 +41,15 @@ type reloadAnswer struct {
 	Error *api.Error `json:"error,omitempty"`
 }
 
-// reloadOn reloads a primitive on any node.
+// reloadOn reloads a resource on any node.
 func (in *intake) reloadOn(ctx context.Context, peers caller, target api.ResourceOnNode) *api.Error {
 	if target.Node == in.name {
-		return in.reload(ctx, target.Resource)
+		return in.reloadHere(ctx, target.Resource)
 	}
 	if !slices.Contains(command.NodeNames(in.cib()), target.Node) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("there is no node %q", target.Node)}
 	}
-	op, _ := in.reloadOp(target.Resource)
+	op, _ := in.reloadOp(target.Resource) // only for its timeout; the other node reports an unknown resource
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout+reloadQueueTime)
 	defer cancel()
 	var answer reloadAnswer
@@ -59,61 +61,63 @@ func (in *intake) reloadOn(ctx context.Context, peers caller, target api.Resourc
 
 // takeReload answers POST /rpc/reload.
 func (in *intake) takeReload(r *http.Request, target api.ResourceOnNode) (int, any) {
-	return http.StatusOK, reloadAnswer{in.reload(r.Context(), target.Resource)}
+	return http.StatusOK, reloadAnswer{in.reloadHere(r.Context(), target.Resource)}
 }
 
-// reloadOp is the configured reload of an instance. Few configurations give it a timeout, so it has at least that of the start.
-func (in *intake) reloadOp(instance string) (resources.Op, bool) {
+// reloadOp returns the configured reload of an instance. Few configurations give the reload a timeout, so it gets at
+// least that of the start.
+func (in *intake) reloadOp(instance string) (_ resources.Op, isConfigured bool) {
 	c := in.cib()
-	start, _ := in.config.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionStart})
-	op, ok := in.config.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionReload})
-	op.Timeout = max(op.Timeout, start.Timeout)
-	return op, ok
+	configured := func(action resources.Action) (resources.Op, bool) {
+		return in.config.operation(c, resources.Op{Instance: instance, Node: in.name, Action: action})
+	}
+	start, _ := configured(resources.ActionStart)
+	reload, isConfigured := configured(resources.ActionReload)
+	reload.Timeout = max(reload.Timeout, start.Timeout)
+	return reload, isConfigured
 }
 
-// reload reloads a primitive on this node.
-func (in *intake) reload(ctx context.Context, instance string) *api.Error {
-	op, ok := in.reloadOp(instance)
-	if !ok {
-		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %q is not a primitive in this cluster", instance)}
+// reloadHere reloads a resource on this node.
+func (in *intake) reloadHere(ctx context.Context, instance string) *api.Error {
+	op, isConfigured := in.reloadOp(instance)
+	if !isConfigured {
+		message := fmt.Sprintf("resource %q is not a primitive in this cluster", instance)
+		return &api.Error{Code: api.CodeNoSuch, Message: message}
 	}
 	unsupported := &api.Error{Code: int(exit.Unimplemented), Message: fmt.Sprintf("%s has no reload action", op.Agent)}
 	if in.lacksReload(ctx, op.Agent) {
 		return unsupported
 	}
-	res, err := in.exec.Reload(ctx, instance, op.Timeout)
+	result, err := in.exec.Reload(ctx, instance, op.Timeout)
 	if err != nil {
 		return &api.Error{Code: api.CodeTemporary, Message: err.Error()}
 	}
-	res = redact.Result(res, redact.Among(op.Params, in.paramCache.of(ctx, op.Agent).Private()))
-	reason := cmp.Or(res.Reason, fmt.Sprintf("the agent exited with status %d", res.Code))
+	secrets := redact.Among(op.Params, in.paramCache.of(ctx, op.Agent).Private())
+	result = redact.Result(result, secrets)
+	reason := cmp.Or(result.Reason, fmt.Sprintf("the agent exited with status %d", result.Code))
 	switch {
-	case res.Status == resources.StatusDone && res.Code.Plain() == resources.OK:
+	case result.Status == resources.StatusDone && result.Code.Plain() == resources.OK:
 		in.log.Info("reloaded a resource on request", "rsc", instance)
 		return nil
-	case res.Status == resources.StatusTimeout:
+	case result.Status == resources.StatusTimeout:
 		return &api.Error{Code: int(exit.Timeout), Message: reason}
-	case res.Code == resources.ErrUnimplemented:
+	case result.Code == resources.ErrUnimplemented:
 		return unsupported
-	case res.Code == resources.NotRunning:
+	case result.Code == resources.NotRunning:
 		return &api.Error{Code: int(exit.NotRunning), Message: reason}
 	}
 	return &api.Error{Code: api.CodeError, Message: reason}
 }
 
-// lacksReload reports whether an agent is known to have no reload. An OCF agent may answer anything to an action that it does not advertise.
+// lacksReload reports whether an agent is known to have no reload. An OCF agent is asked beforehand, because it may
+// answer anything to an action that its metadata does not advertise.
 func (in *intake) lacksReload(ctx context.Context, id resources.AgentID) bool {
-	if id.Class != resources.ClassOCF {
-		return id.Class == resources.ClassStonith
+	switch id.Class {
+	case resources.ClassStonith: // a fence device
+		return true
+	case resources.ClassOCF:
+		metadata, err := readMetadata(ctx, in.lookup, id)
+		return err == nil && !metadata.Offers(string(resources.ActionReload))
 	}
-	agent, err := in.lookup(id)
-	if err != nil {
-		return false
-	}
-	text, err := agent.MetaData(ctx)
-	if err != nil {
-		return false
-	}
-	m, err := resources.ParseMetadata(text)
-	return err == nil && !m.Offers(string(resources.ActionReload))
+	return false
 }

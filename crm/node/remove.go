@@ -14,87 +14,121 @@ import (
 	"systole/crm/planning/status"
 )
 
-// This file prepares the removal of a node from the cluster: nothing may run there any more.
+// This file prepares the removal of a node from the cluster. The cluster forgets what a removed node has run, and
+// starts it elsewhere. So there must first be proof that nothing runs there any more. This code runs on the DC, the
+// node that is elected to coordinate the cluster.
 
-// proofWait is how long a removal waits for the proof that a lost node runs nothing, in addition to proofDue. A working fence
+// proofWait is how long a removal waits for such proof from a lost node, in addition to timeUntilProof. A working fence
 // device has answered by then.
 const proofWait = 10 * time.Second
 
-// Silence implements cluster.Host. It returns when a node is known to run nothing. An online node is shut down first. An offline
-// node may only be cut off, so Silence waits until it is fenced or has surely stopped. The node gets no lease until release is
-// called, so nothing can start there again.
+// Silence implements cluster.Host. It returns when a node is known to run nothing. An online node is shut down first.
+// An offline node may only be cut off, so Silence waits until it is fenced or has surely stopped. Until release is
+// called, the node gets no lease (no permission to run resources), so nothing can start there again.
 func (h *host) Silence(ctx context.Context, name string) (release func(), err error) {
-	asked := false
-	var lost time.Time
+	shutdownRequested := false
+	var offlineSince time.Time
 	for {
-		s := h.store.Snapshot()
-		online := h.responds(command.RecordOf(s.CIB, name))
-		switch {
-		case !h.store.DC().Active && asked && h.mode().Paired: // keep waiting: the peer gives up its vote, which causes a short election
-		case !h.store.DC().Active || h.store.DC().Apart:
+		snapshot, leadership := h.store.Snapshot(), h.store.DC()
+		record := command.RecordOf(snapshot.CIB, name)
+		runsNothing, isOnline := record.Silent(), h.responds(record)
+		// In a two-node cluster, the peer gives up its vote when it shuts down. That causes a short election.
+		isExpectedElection := !leadership.Active && shutdownRequested && h.mode().Paired
+		isDC := leadership.Active && !leadership.Apart // Apart: it has lost its peer, and leads only itself
+
+		switch { // the first match wins
+		case isExpectedElection: // keep waiting
+		case !isDC:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
-		case command.RecordOf(s.CIB, name).Silent():
-			release := h.withholdLease(name)
-			if command.RecordOf(h.cib(), name).Silent() {
+		case runsNothing:
+			if release, ok := h.withholdLeaseIfIdle(name); ok {
 				return release, nil
 			}
-			release() // the node has come back at this moment
 			continue
-		case online && !asked:
-			if err := refuseUnmanaged(s.CIB, name); err != nil {
+		case isOnline && !shutdownRequested:
+			if err := refuseUnmanaged(snapshot.CIB, name); err != nil {
 				return nil, err
 			}
-			release, err := h.voters.retire(ctx, name)
-			defer release()
+			allowVote, err := h.voters.retire(ctx, name)
+			defer allowVote() // not before Silence returns; this case runs only once
 			if err != nil {
 				return nil, err
 			}
 			if err := h.gateway.askToShutDown(ctx, name); err != nil {
 				return nil, err
 			}
-			asked = true
-		case online:
-			lost = time.Time{}
-		case lost.IsZero():
-			lost = time.Now()
-		case time.Since(lost) < proofWait+proofDue(s.CIB, name): // keep waiting for the proof
-		case h.liveness.answered(name):
-			return nil, &api.Error{Code: api.CodeUnsafe,
-				Message: fmt.Sprintf("node %s was not removed, because it is still running: power it off, then try again", name)}
-		default:
-			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still be running resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove the node", name, name)}
+			shutdownRequested = true
+		case isOnline: // it is stopping its resources
+			offlineSince = time.Time{}
+		case offlineSince.IsZero():
+			offlineSince = time.Now()
+		case time.Since(offlineSince) >= proofWait+timeUntilProof(snapshot.CIB, name):
+			return nil, h.refuseWithoutProof(name)
 		}
+
 		select {
-		case <-s.Next:
+		case <-snapshot.Next:
 		case <-time.After(voterInterval):
 		case <-ctx.Done():
-			return nil, &api.Error{Code: api.CodeTemporary, Message: fmt.Sprintf("node %s has not stopped everything yet: %v; try again", name, context.Cause(ctx))}
+			message := fmt.Sprintf("node %s has not stopped everything yet: %v; try again", name, context.Cause(ctx))
+			return nil, &api.Error{Code: api.CodeTemporary, Message: message}
 		}
 	}
 }
 
-// refuseUnmanaged returns an error if unmanaged resources run on a node. The cluster would not stop them and would then
-// not know about them.
+// withholdLeaseIfIdle keeps a node from getting a lease, and only then checks that it still runs nothing. It fails if
+// the node has come back at this very moment.
+func (h *host) withholdLeaseIfIdle(name string) (release func(), ok bool) {
+	release = h.withholdLease(name)
+	if command.RecordOf(h.cib(), name).Silent() {
+		return release, true
+	}
+	release()
+	return nil, false
+}
+
+// refuseWithoutProof returns the error for a lost node that is not known to have stopped.
+func (h *host) refuseWithoutProof(name string) error {
+	if h.liveness.answered(name) {
+		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf(
+			"node %s was not removed, because it is still running: power it off, then try again", name)}
+	}
+	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf(
+		"node %s was not removed, because it may still be running resources: "+
+			"make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove the node", name, name)}
+}
+
+// refuseUnmanaged returns an error if unmanaged resources run on a node. The cluster would not stop them, and would
+// then not know about them.
 func refuseUnmanaged(c *cib.CIB, name string) error {
+	state := status.Unpack(c.Root(), time.Now())
+	isThisNode := func(id status.NodeID) bool { return state.Nodes[id].Name == name }
 	var unmanaged []string
-	s := status.Unpack(c.Root(), time.Now())
-	for i := range s.Resources {
-		r := &s.Resources[i]
-		if len(r.Children) == 0 && !r.Managed && slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return s.Nodes[n].Name == name }) {
-			unmanaged = append(unmanaged, r.ID)
+	for i := range state.Resources {
+		resource := &state.Resources[i]
+		isPrimitive := len(resource.Children) == 0
+		if isPrimitive && !resource.Managed && slices.ContainsFunc(resource.Active, isThisNode) {
+			unmanaged = append(unmanaged, resource.ID)
 		}
 	}
 	if len(unmanaged) == 0 {
 		return nil
 	}
-	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is running unmanaged resources (%s), which the cluster would not stop: first return them to cluster control (crm resource manage, or crm maintenance off)", name, strings.Join(unmanaged, ", "))}
+	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf(
+		"node %s is running unmanaged resources (%s), which the cluster would not stop: "+
+			"first return them to cluster control (crm resource manage, or crm maintenance off)",
+		name, strings.Join(unmanaged, ", "))}
 }
 
-// proofDue returns how long the DC waits for a silent node: its grace period and, without fencing, the time it needs to stop.
-func proofDue(c *cib.CIB, name string) time.Duration {
-	r := command.RecordOf(c, name).Promise
-	if optionsOf(c).Fencing() || !r.Policy.StopsAll() {
-		return r.RideOut.Span
+// timeUntilProof returns how long the DC waits for a silent node, before it fences the node or takes it for stopped.
+func timeUntilProof(c *cib.CIB, name string) time.Duration {
+	promise := command.RecordOf(c, name).Promise // what the node does when it loses its lease, and how quickly
+	gracePeriod := promise.RideOut.Span
+	timeoutIsProof := !optionsOf(c).Fencing() && promise.Policy.StopsAll()
+	if !timeoutIsProof {
+		return gracePeriod
 	}
-	return lease.Stretch(r.Restart+r.RideOut.Span) + r.GiveUp
+	// The node may have a longer lease for a restart of its daemon, and needs GiveUp to stop its resources. Stretch
+	// allows for clocks that run at different speeds.
+	return lease.Stretch(promise.Restart+gracePeriod) + promise.GiveUp
 }

@@ -13,142 +13,185 @@ import (
 )
 
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.
+//
+// A node may run resources only while it has a lease. The DC (the node that is elected to coordinate the cluster)
+// renews the lease in answer to each heartbeat ("beat"), and the lease is far shorter than a restart. So the node first
+// asks for a restart grant: one lease that is long enough to cover the restart. The DC gives a grant to only one node
+// at a time, and only if the other nodes have quorum. The new daemon gives the grant back.
 
-// grantWait is how long to wait for a restart grant: a lease that is long enough to cover the restart. All nodes may ask at once,
-// and then get theirs one after the other.
+// grantWait is how long a node waits for its grant. All nodes may ask at once, and then get theirs one after the other.
 const grantWait = 10 * time.Minute
 
-// Restart prepares a restart of the daemon during which its resources go on running. It waits for running operations, asks the DC for a restart grant that
-// lasts for the pause, and returns when this node has it. The caller must then cancel Run's context and start the
-// daemon again within the pause, or call [Node.Stay]; otherwise the cluster starts the resources elsewhere. The DC lets only one node
-// restart at a time, and only if the others have quorum. Until then, and after an error, this node goes on as
-// before; [Node.RestartBlocker] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
+// Restart waits for running operations, and for a restart grant that lasts for the pause. The caller must then cancel
+// Run's context and start the daemon again within the pause, or call [Node.Stay]. Otherwise the cluster starts the
+// resources elsewhere. While Restart waits, and after an error, this node goes on as before.
 func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
 		return fmt.Errorf("the restart time is limited to %v, but %v was requested", lease.MaxRestart, pause)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
 	defer cancel()
+	executorIsIdle := func() bool { return d.exec.Occupation() == "" }
 	for {
-		if !wake.Until(ctx, d.timing.Beat, func() bool { return d.exec.Occupation() == "" }) {
+		if !wake.Until(ctx, d.timing.Beat, executorIsIdle) {
 			return fmt.Errorf("systoled cannot restart now (%w): %s", context.Cause(ctx), d.RestartBlocker())
 		}
 		if err := d.obtainGrant(ctx, pause); err != nil {
 			return err
 		}
-		if d.exec.Retire() {
+		if d.exec.Retire() { // from now on, the executor refuses orders
 			return nil
 		}
-		d.Stay() // an operation has begun meanwhile
+		d.Stay() // an operation has begun meanwhile, so begin again
 	}
 }
 
-// obtainGrant waits for a lease that covers the pause, or returns at once if this node needs none.
+var errRestartLosesQuorum = errors.New("restarting this node would stop the cluster, " +
+	"because the cluster has only two voters and has not yet switched to two-node mode. " +
+	`To keep resources running, run "crm maintenance on", ` +
+	`then "systemctl restart systoled", then "crm maintenance off"`)
+
+// obtainGrant waits for a lease that covers the pause. It returns at once if this node needs none.
 func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error {
 	if len(d.store.Voters().Without(d.name)) == 0 {
-		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
+		d.log.Info("restarting without the DC's permission: " +
+			"this node is the only voter, so no other node could start its resources")
 		return nil
 	}
+	longEnough := pause - pause/8 // a part of the lease has already passed when the grant arrives
 	lastAsked := time.Now()
-	for d.permit.Remaining() <= pause-pause/8 { // a part of the lease has passed when the grant arrives
-		switch voters := d.store.Voters(); {
-		case d.vote.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
+	for d.permit.Remaining() <= longEnough {
+		// If the two machines of a two-node cluster are out of contact, nobody can give a grant. Pause then prepares
+		// the restart without one, and returns true.
+		if d.pairVote.Pause(pause) || d.store.OnlyVoter() || d.hasNothingToLose() {
 			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
 			return nil
-		case len(voters) == 2 && voters.Has(d.name) && !d.mode().Paired: // there is no quorum without it
-			if d.permit.Remaining() > 0 {
+		}
+		switch { // the first match wins
+		case d.isOneOfTwoPlainVoters():
+			if dcAnswers := d.permit.Remaining() > 0; dcAnswers {
 				d.Stay()
-				return errors.New("restarting this node would stop the cluster, because the cluster has only two voters and has not yet switched to two-node mode. To keep resources running, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
+				return errRestartLosesQuorum
 			}
-		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
-			d.askFor(0)
-			if time.Since(lastAsked) > 2*d.timing.Beat && d.othersStay() { // let a former DC ask first: it may have handed over to restart
+		case d.store.DC().Active:
+			// The DC cannot give itself a grant, so it must hand its role over. It goes last, and withdraws its own
+			// request, which would keep the others waiting.
+			d.requestGrant(0)
+			formerDCHadTimeToAsk := time.Since(lastAsked) > 2*d.timing.Beat // it may have handed over to restart
+			if formerDCHadTimeToAsk && !d.anotherNodeRestarts() {
 				d.handOver(ctx)
 			}
 		default:
 			lastAsked = time.Now()
-			d.askFor(pause)
+			d.requestGrant(pause)
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
 			d.Stay()
-			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s", context.Cause(ctx), d.RestartBlocker())
+			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s",
+				context.Cause(ctx), d.RestartBlocker())
 		}
 	}
 	d.log.Info("restart granted", "pause", pause, "lease", d.permit.Remaining())
 	return nil
 }
 
-// Stay withdraws the request for a restart grant, and gives back one that this node has.
-func (d *departure) Stay() {
-	d.askFor(0)
-	d.vote.Stay()
-	d.exec.Stay()
-}
-
-// askFor sets the restart grant that the beats ask for.
-func (d *departure) askFor(pause time.Duration) {
-	if d.restartPause.Swap(int64(pause)) != int64(pause) {
+// requestGrant sets the length of the grant that the beats ask for. 0 withdraws the request.
+func (d *departure) requestGrant(pause time.Duration) {
+	if previous := d.restartPause.Swap(int64(pause)); previous != int64(pause) {
 		wake.Nudge(d.beatNow)
 	}
 }
 
-// nothingToLose reports whether a restart needs no grant: the lease ended long ago, and nothing is left to stop.
-func (d *departure) nothingToLose() bool {
-	if d.permit.Deferring() && len(d.exec.Active()) > 0 { // without the daemon, its deputy process would stop these resources
+// Stay cancels a restart. It withdraws the request for a grant, and gives back a grant that this node has.
+func (d *departure) Stay() {
+	d.requestGrant(0)
+	d.pairVote.Stay()
+	d.exec.Stay()
+}
+
+// isOneOfTwoPlainVoters reports whether the cluster has two voters, this node among them, but the two-node rules are
+// not in force yet. It then has no quorum without this node.
+func (d *departure) isOneOfTwoPlainVoters() bool {
+	voters := d.store.Voters()
+	return len(voters) == 2 && voters.Has(d.name) && !d.mode().Paired
+}
+
+// anotherNodeRestarts reports whether another node has a grant, or asks for one. Only the DC knows this.
+func (d *departure) anotherNodeRestarts() bool {
+	for name, lastBeat := range d.heard.all() {
+		if name == d.name {
+			continue
+		}
+		if lastBeat.asksForRestart || command.RecordOf(d.cib(), name).Restarting() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasNothingToLose reports whether a restart needs no grant: the lease ended long ago, and nothing is left to stop.
+func (d *departure) hasNothingToLose() bool {
+	if d.permit.Deferring() && len(d.exec.Active()) > 0 {
+		// The daemon has put off the stops of these resources. Without it, its helper process would stop them.
 		return false
 	}
-	span := d.timing.DetectWithin
-	endedLongAgo := d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span
-	return endedLongAgo && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().StopsAll())
+	gracePeriodEnd := d.permit.End() + d.permit.RideOut()
+	leaseEndedLongAgo := d.clock() >= gracePeriodEnd+d.timing.DetectWithin
+	hadTimeForFirstLease := time.Since(d.started) >= d.timing.DetectWithin
+	if !leaseEndedLongAgo || !hadTimeForFirstLease {
+		return false
+	}
+	policyKeepsResources := !d.permit.Policy().StopsAll()
+	return len(d.exec.Unspared()) == 0 || policyKeepsResources
 }
 
 // RestartBlocker says what a restart is waiting for, as far as this node knows.
 func (d *departure) RestartBlocker() string {
-	if what := d.exec.Occupation(); what != "" {
-		return what + " has not finished"
+	if operation := d.exec.Occupation(); operation != "" {
+		return operation + " has not finished"
 	}
 	if d.permit.Remaining() == 0 {
 		return "no DC is responding to this node"
 	}
-	if d.store.IsAuxiliary(d.name) && d.store.DC().Leader == "" {
+	if d.store.IsAuxiliary(d.name) && d.store.DC().Leader == "" { // a node without a vote, beside a two-node cluster
 		return "the machines that have a vote have no DC"
 	}
 	c := d.cib()
-	for _, s := range d.store.Servers() {
-		if s.Node != d.name && command.RecordOf(c, s.Node).Restarting() {
-			return "node " + s.Node + " is restarting first"
+	for _, server := range d.store.Servers() {
+		if server.Node != d.name && command.RecordOf(c, server.Node).Restarting() {
+			return "node " + server.Node + " is restarting first"
 		}
 	}
-	online := func(voter string) bool { return voter == d.name || command.RecordOf(c, voter).Online }
-	if voters := d.store.Voters(); !voters.MetWithout(d.name, online) {
-		if len(voters.Absent(online)) == 0 {
-			return "the other node has yet to agree"
-		}
-		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
+	isOnline := func(voter string) bool { return voter == d.name || command.RecordOf(c, voter).Online }
+	voters := d.store.Voters()
+	if othersHaveQuorum := voters.MetWithout(d.name, isOnline); othersHaveQuorum {
+		return "other nodes are restarting first"
 	}
-	return "other nodes are restarting first"
+	if offline := voters.Absent(isOnline); len(offline) > 0 {
+		return "the cluster would lose its quorum without this node, because these nodes are offline: " +
+			strings.Join(offline, ", ")
+	}
+	return "the other node has yet to agree"
 }
 
-// othersStay reports whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.
-func (d *departure) othersStay() bool {
-	for name, h := range d.heard.all() {
-		if name != d.name && (h.asksForRestart || command.RecordOf(d.cib(), name).Restarting()) {
-			return false
-		}
-	}
-	return true
-}
-
-// returnRestartGrant sends the first beat of a restarted daemon, which gives the long lease back. The DC may rely on that at
-// once, so the kernel guard must get the shorter lease first. In a two-node cluster the peer must first get a pair heartbeat, or
-// it would conclude that this node runs a release without two-node support.
+// returnRestartGrant sends the first beat of a restarted daemon, which exchanges the grant for a usual, short lease.
+// The order of the steps matters, because the DC may rely on the short lease as soon as it has the beat.
 func (h *heartbeater) returnRestartGrant(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)
+	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease) // send it before the grant ends
 	defer cancel()
+
+	// In a two-node cluster, the peer must first get a heartbeat of the two-node protocol. Otherwise it would conclude
+	// that this node runs a release without that protocol.
 	h.pairBeats.AwaitFirstHeartbeat(ctx)
-	h.flushGuard(ctx)                 // its first renewal is slow, and must not use up the shorter lease
-	h.update(func() { h.nextBeat() }) // shortens the lease, and is not sent
+
+	// The guard is a timer in the kernel that blocks this node's virtual IPs when the lease ends. Its first renewal is
+	// slow, so wait for that while the lease is still long.
 	h.flushGuard(ctx)
+
+	// Making a beat shortens the lease. Discard that beat, and wait until the guard has the short lease too.
+	h.update(func() { h.nextBeat() })
+	h.flushGuard(ctx)
+
 	h.update(func() {
 		h.keepsRestartGrant = false
 		h.beat()

@@ -15,23 +15,18 @@ import (
 	"systole/resources/executor"
 )
 
-// This file notices when an administrator starts a failed unit by hand while the cluster waits to retry it (the option
-// failure-retry, crm/planning/status/DESIGN.md). It never starts or stops anything.
+// This file notices when an administrator has started a failed systemd unit or init script by hand. With the option
+// failure-retry, the cluster leaves a failed resource stopped for a while before it tries again, and does not monitor
+// it meanwhile. So this node polls such units, and clears a unit's failures once it runs. The cluster then probes the
+// unit and finds it running. Nothing here starts or stops anything.
 
-// isRetried reports whether an instance has failure-retry. Its failed starts are then counted, for the back-off.
-func isRetried(c *cib.CIB, instance string) bool {
-	return slices.ContainsFunc(status.Unpack(c.Root(), time.Now()).Resources, func(r status.Resource) bool {
-		return r.FailureRetry > 0 && r.BaseID == status.BaseName(instance)
-	})
-}
-
-// manualStarts polls such units, and clears their failures once they run, so that the cluster finds them running.
+// manualStarts is the part of a node that does this.
 type manualStarts struct {
 	name   string
 	log    *slog.Logger
 	store  replica
-	cib    func() *cib.CIB
-	record func() command.NodeRecord
+	cib    func() *cib.CIB           // this node's copy of the replicated configuration and status
+	record func() command.NodeRecord // this node's attributes and operation history in that copy
 
 	gateway *gateway
 	config  *configCache
@@ -41,22 +36,22 @@ type manualStarts struct {
 
 const manualStartPoll = 250 * time.Millisecond
 
-func (v manualStarts) run(ctx context.Context) {
-	var seen *cib.CIB
-	var probes []resources.Op
+// run polls the units that wait for their retry, until ctx is done. While there are none, it waits for a new CIB.
+func (m manualStarts) run(ctx context.Context) {
+	var lastCIB *cib.CIB
+	var probes []resources.Op // derived from lastCIB
 	for {
-		next := v.store.Snapshot().Next
-		c := v.cib()
-		if c != seen {
-			seen = c
-			probes = v.awaitingRetry(c)
+		cibChanged := m.store.Snapshot().Next // before the CIB is read, so that no change is missed
+		if current := m.cib(); current != lastCIB {
+			lastCIB = current
+			probes = m.probesAwaitingRetry(current)
 		}
 		for _, probe := range probes {
-			v.probe(ctx, c, probe)
+			m.clearFailuresIfRunning(ctx, lastCIB, probe)
 		}
 		if len(probes) == 0 {
 			select {
-			case <-next:
+			case <-cibChanged:
 			case <-ctx.Done():
 			}
 		}
@@ -66,65 +61,73 @@ func (v manualStarts) run(ctx context.Context) {
 	}
 }
 
-// awaitingRetry returns a probe for each unit or init script that waits for its retry on this node. Only those are started by hand.
-func (v manualStarts) awaitingRetry(c *cib.CIB) (probes []resources.Op) {
-	failed := v.failedUnits(c)
-	if len(failed) == 0 {
-		return nil
+// probesAwaitingRetry returns a probe (a one-off monitor) for each unit that waits for its retry on this node.
+func (m manualStarts) probesAwaitingRetry(c *cib.CIB) (probes []resources.Op) {
+	candidates := m.probesOfFailedUnits(c)
+	if len(candidates) == 0 {
+		return nil // spare the cost of Unpack
 	}
-	s := status.Unpack(c.Root(), time.Now())
-	for _, probe := range failed {
-		waits := func(f status.Failure) bool {
-			return s.NameOf(f.Node) == v.name && s.Resources[f.Res].BaseID == probe.Instance && !s.NextRetry(f.Res, f.Node).IsZero()
+	state := status.Unpack(c.Root(), time.Now())
+	for _, probe := range candidates {
+		awaitsRetry := func(failure status.Failure) bool {
+			isThisUnit := state.NameOf(failure.Node) == m.name && state.Resources[failure.Res].BaseID == probe.Instance
+			return isThisUnit && !state.NextRetry(failure.Res, failure.Node).IsZero()
 		}
-		if slices.ContainsFunc(s.Failures, waits) {
+		if slices.ContainsFunc(state.Failures, awaitsRetry) {
 			probes = append(probes, probe)
 		}
 	}
 	return probes
 }
 
-// failedUnits returns a probe for each unit or init script that has a fail count here, and is stopped.
-func (v manualStarts) failedUnits(c *cib.CIB) map[string]resources.Op {
-	classes := []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
+// unitClasses are the classes of resources that administrators start by hand.
+var unitClasses = []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
+
+// probesOfFailedUnits returns a probe for each unit that has a fail count on this node and is stopped, by resource.
+func (m manualStarts) probesOfFailedUnits(c *cib.CIB) map[string]resources.Op {
 	probes := map[string]resources.Op{}
-	record := command.RecordOf(c, v.name)
+	record := command.RecordOf(c, m.name)
 	for name := range record.Attributes() {
-		failure, _ := model.ParseFailureAttr(name)
-		instance := failure.Resource
-		if !failure.Count || !record.History(instance).Last().Stopped() {
+		attribute, _ := model.ParseFailureAttr(name)
+		isFailCount, instance := attribute.Count, attribute.Resource
+		if !isFailCount || !record.History(instance).Last().Stopped() {
 			continue
 		}
-		probe, ok := v.config.operation(c, resources.Op{Instance: instance, Action: resources.ActionMonitor, Node: v.name})
-		if ok && slices.Contains(classes, probe.Agent.Class) {
+		monitor := resources.Op{Instance: instance, Action: resources.ActionMonitor, Node: m.name}
+		probe, isConfigured := m.config.operation(c, monitor)
+		if isConfigured && slices.Contains(unitClasses, probe.Agent.Class) {
 			probes[instance] = probe
 		}
 	}
 	return probes
 }
 
-// probe clears a unit's failures if it is running. It bypasses the executor, so that it cannot hold up the retry.
-func (v manualStarts) probe(ctx context.Context, c *cib.CIB, probe resources.Op) {
-	agent, err := v.lookup(probe.Agent)
+// clearFailuresIfRunning probes a unit, and clears its failures if somebody other than the cluster has started it.
+// cibBefore is the CIB from before the probe.
+func (m manualStarts) clearFailuresIfRunning(ctx context.Context, cibBefore *cib.CIB, probe resources.Op) {
+	agent, err := m.lookup(probe.Agent)
 	if err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
 	defer cancel()
-	res := agent.Execute(ctx, probe)
-	if res.Status != resources.StatusDone || res.Code != resources.OK {
+	// Call the agent directly. In the executor's queue, the probe could hold up the cluster's retry.
+	if isRunning := succeeded(agent.Execute(ctx, probe)); !isRunning {
 		return
 	}
-	ordered := slices.ContainsFunc(v.exec.Active(), func(a *executor.Active) bool { return a.ID == probe.Instance })
-	stale := v.record().History(probe.Instance).Last() != command.RecordOf(c, v.name).History(probe.Instance).Last()
-	if ordered || stale {
+
+	unit := probe.Instance
+	startedByCluster := slices.ContainsFunc(m.exec.Active(), func(a *executor.Active) bool { return a.ID == unit })
+	historyChanged := m.record().History(unit).Last() != command.RecordOf(cibBefore, m.name).History(unit).Last()
+	if startedByCluster || historyChanged {
 		return
 	}
-	e := v.gateway.entry(command.KindCleanup)
-	e.Cleanup = &command.Cleanup{Node: v.name, Resource: probe.Instance, FailedOnly: true}
-	if _, err := v.gateway.write(ctx, e); err != nil {
-		v.log.Debug("could not clear the failures", "rsc", probe.Instance, "err", err)
+
+	entry := m.gateway.entry(command.KindCleanup)
+	entry.Cleanup = &command.Cleanup{Node: m.name, Resource: unit, FailedOnly: true}
+	if _, err := m.gateway.write(ctx, entry); err != nil {
+		m.log.Debug("could not clear the failures", "rsc", unit, "err", err)
 		return
 	}
-	v.log.Info("a failed resource was started outside the cluster, so its failures are cleared", "rsc", probe.Instance)
+	m.log.Info("a failed resource was started outside the cluster, so its failures are cleared", "rsc", unit)
 }

@@ -11,64 +11,68 @@ import (
 	"systole/resources/executor"
 )
 
-// This file asks nodes directly what they run, for "crm health", while a pair has no DC and the CIB is therefore outdated.
-// It asks the auxiliaries, which are the nodes without a vote, and the peer.
+// This file asks nodes directly what they run, for "crm health". That is needed while the two machines of a two-node
+// cluster (a pair) are out of contact: nobody can update the replicated status then, so it is outdated. The nodes to
+// ask are the peer, and the auxiliaries, which are further nodes without a vote.
 
 const pathServing = "/rpc/serving"
 
-// answering lists the active resources of this node, except virtual IPs that the kernel has silenced because the lease has ended.
-func (s localView) answering() []*executor.Active {
-	if !s.permit.Deferring() {
-		return s.exec.Active()
+// activeAndReachable lists the active resources of this node, except for virtual IPs that no longer answer.
+func (v localView) activeAndReachable() []*executor.Active {
+	// An auxiliary that has lost its lease (its permission to run resources) defers its stops. Its addresses are then
+	// still configured, but the kernel blocks them.
+	if addressesAreBlocked := v.permit.Deferring(); !addressesAreBlocked {
+		return v.exec.Active()
 	}
-	isAddress := func(a *executor.Active) bool { return risk.Of(a.Op.Agent) == risk.Address }
-	return slices.DeleteFunc(slices.Clone(s.exec.Active()), isAddress)
+	isAddress := func(resource *executor.Active) bool { return risk.Of(resource.Op.Agent) == risk.Address }
+	return slices.DeleteFunc(slices.Clone(v.exec.Active()), isAddress)
 }
 
-// serving lists the primitives that answer on this node, and have not failed.
-func (s localView) serving() (ids []string) {
-	for _, a := range s.answering() {
-		if a.Role > executor.RoleUnknown {
-			ids = append(ids, status.BaseName(a.ID))
+// serving lists the resources that answer on this node, and have not failed.
+func (v localView) serving() (ids []string) {
+	for _, resource := range v.activeAndReachable() {
+		if resource.Role == executor.RoleStarted || resource.Role == executor.RolePromoted {
+			ids = append(ids, status.BaseName(resource.ID))
 		}
 	}
 	return ids
 }
 
 // takeServing answers POST /rpc/serving.
-func (s localView) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
+func (v localView) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, v.serving() }
 
-// noteServing asks the auxiliaries, and a peer that still answers, what they run. It does so only while the CIB is outdated.
-func (l *problemMonitor) noteServing(ctx context.Context) {
+// noteServing updates m.serving. That is nil, and nobody is asked, while the replicated status is up to date.
+func (m *problemMonitor) noteServing(ctx context.Context) {
 	var nodes []string
-	if l.store.DC().Apart || l.overview.local.pairWithoutDC() != nil {
-		nodes = slices.Clone(l.overview.local.auxiliaries())
+	hasLostPeer := m.store.DC().Apart
+	if hasLostPeer || m.overview.local.pairWithoutDC() != nil { // the second is the view from an auxiliary
+		nodes = slices.Clone(m.overview.local.auxiliaries())
 	}
-	if r := l.mode(); r.Waits && l.overview.liveness.answered(r.Report.Peer) {
-		nodes = append(nodes, r.Report.Peer)
+	if mode := m.mode(); mode.Waits && m.overview.liveness.answered(mode.Report.Peer) { // lost, but still running
+		nodes = append(nodes, mode.Report.Peer)
 	}
 	var serving map[string][]string
 	if nodes != nil {
-		serving = l.askServing(ctx, nodes)
+		serving = m.askServing(ctx, nodes)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.serving = serving
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.serving = serving
 }
 
 // askServing returns what each node serves. It leaves out those that do not answer.
-func (l *problemMonitor) askServing(ctx context.Context, nodes []string) map[string][]string {
+func (m *problemMonitor) askServing(ctx context.Context, nodes []string) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
 	serving := map[string][]string{}
 	var mu sync.Mutex // guards serving
-	var wait sync.WaitGroup
+	var requests sync.WaitGroup
 	for _, node := range nodes {
-		wait.Go(func() {
+		requests.Go(func() {
 			var ids []string
-			if node == l.name {
-				ids = l.overview.local.serving()
-			} else if err := l.peers.call(ctx, node, pathServing, struct{}{}, &ids); err != nil {
+			if node == m.name {
+				ids = m.overview.local.serving()
+			} else if err := m.peers.call(ctx, node, pathServing, struct{}{}, &ids); err != nil {
 				return
 			}
 			mu.Lock()
@@ -76,6 +80,6 @@ func (l *problemMonitor) askServing(ctx context.Context, nodes []string) map[str
 			serving[node] = ids
 		})
 	}
-	wait.Wait()
+	requests.Wait()
 	return serving
 }

@@ -10,37 +10,49 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file records that a machine is slow: one line in the log, and an event for each long stall of its disk.
+// This file records that a machine is slow: one line in the daemon's log, and an event for each long stall of its disk.
 
-// judgeSpeedEvery is how often the measurements are compared with detect-within.
-const judgeSpeedEvery = 5 * time.Second
+const (
+	// judgeSpeedEvery is how often the measured delays are compared with the setting detect-within, which is how soon
+	// a silent node counts as lost.
+	judgeSpeedEvery = 5 * time.Second
+	// stallEventInterval is the least time between events about stalls of a similar length. Each event is a write,
+	// which may stall in turn.
+	stallEventInterval = 5 * time.Minute
+)
 
-// reportSlowness logs one warning if this machine is too slow for detect-within, and records long disk stalls, until ctx is done.
+// reportSlowness does this until ctx is done.
 func (o *overview) reportSlowness(ctx context.Context) {
-	tick := time.NewTicker(judgeSpeedEvery)
-	defer tick.Stop()
-	var lastEvent time.Time
-	var lastLength time.Duration
+	judgeSpeed := time.NewTicker(judgeSpeedEvery)
+	defer judgeSpeed.Stop()
+	var lastEventAt time.Time
+	var lastEventLength time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-judgeSpeed.C:
 			if warning := lease.TooSlow(o.timing, o.measured()); warning != "" {
 				o.log.Warn(warning)
-				tick.Stop()
+				judgeSpeed.Stop() // one warning is enough
 			}
 		case length := <-o.store.LongStalls():
-			if time.Since(lastEvent) < stallEventInterval && length < 2*lastLength {
-				continue
+			isMuchLonger := length >= 2*lastEventLength
+			if isMuchLonger || time.Since(lastEventAt) >= stallEventInterval {
+				lastEventAt, lastEventLength = time.Now(), length
+				o.recordStall(lastEventAt, length)
 			}
-			lastEvent = time.Now()
-			lastLength = length
-			o.heartbeater.recordEvent(command.Told{Kind: string(api.EventNode), Time: lastEvent, Warning: true, Nodes: []string{o.name},
-				Text: fmt.Sprintf("The disk of node %s stalled for %.1f s", o.name, length.Seconds())})
 		}
 	}
 }
 
-// stallEventInterval is the least time between events about stalls of a similar length. Each event is a write, which may stall in turn.
-const stallEventInterval = 5 * time.Minute
+// recordStall adds a stall of this node's disk to the cluster's history of events.
+func (o *overview) recordStall(at time.Time, length time.Duration) {
+	o.heartbeater.recordEvent(command.Told{
+		Kind:    string(api.EventNode),
+		Time:    at,
+		Warning: true,
+		Nodes:   []string{o.name},
+		Text:    fmt.Sprintf("The disk of node %s stalled for %.1f s", o.name, length.Seconds()),
+	})
+}

@@ -12,35 +12,33 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file measures this machine and its network, for "crm cluster timing" and for warnings.
+// This file measures the delays of this machine and its network, for "crm cluster timing" and for warnings. A node must
+// send heartbeats ("beats") on time, or it loses its permission to run resources. Package lease has the rules that say
+// whether the measured delays are short enough.
 
-// meter measures how late this process wakes up, and how long a beat and its answer take.
-type meter struct {
-	mu   sync.Mutex
-	lag  samples
-	rtt  samples
-	sent map[uint64]time.Duration // when each beat without an answer was sent, by sequence number
-
-	// A rare pause of the whole machine seldom shows in lag, but it does between two beats.
-	last   time.Duration // when the newest beat was sent
-	pause  time.Duration // the longest delay of a beat since the last sample
-	pauses samples       // the earlier values of pause
-}
+const (
+	// sampleInterval is how often this process measures how late it wakes up. Each time costs as much as a beat.
+	sampleInterval = time.Second
+	// minSamples is how many measurements it takes to distinguish a slow machine from a brief delay.
+	minSamples = 120
+	// maxUnanswered limits the beats that are remembered while no answers come.
+	maxUnanswered = 64
+)
 
 // samples keeps the last measurements.
 type samples struct {
-	ring [1024]time.Duration
-	n    int
+	ring  [1024]time.Duration
+	count int // of all measurements ever added
 }
 
 func (s *samples) add(d time.Duration) {
-	s.ring[s.n%len(s.ring)] = d
-	s.n++
+	s.ring[s.count%len(s.ring)] = d
+	s.count++
 }
 
 // quantile returns the value that the fraction q of the last measurements does not exceed; 0 without any.
 func (s *samples) quantile(q float64) time.Duration {
-	n := min(s.n, len(s.ring))
+	n := min(s.count, len(s.ring))
 	if n == 0 {
 		return 0
 	}
@@ -49,103 +47,154 @@ func (s *samples) quantile(q float64) time.Duration {
 	return sorted[min(n-1, int(q*float64(n)))]
 }
 
-// sampleInterval is how often this process measures how late it wakes up. Each time costs as much as a beat.
-const sampleInterval = time.Second
+// meter collects the measurements. Its points in time are readings of the monotonic [lease.Clock].
+type meter struct {
+	mu         sync.Mutex
+	wakeLags   samples                  // how late a timer has fired
+	roundTrips samples                  // from a beat to its answer
+	unanswered map[uint64]time.Duration // when each beat without an answer was sent, by sequence number
 
-// noteWakeUp notes that a timer, which should fire after period, fired after gap.
-func (m *meter) noteWakeUp(gap, period time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.lag.add(max(0, gap-period))
-	m.pauses.add(m.pause)
-	m.pause = 0
+	// A rare pause of the whole machine seldom shows in wakeLags, but it does between two beats.
+	lastBeatAt   time.Duration // when the newest beat was sent
+	longestPause time.Duration // the longest delay of a beat in this sampleInterval
+	pauses       samples       // the earlier values of longestPause
 }
 
-// noteBeat records that a beat was sent, and how late it was. every is the intended interval between beats.
-func (m *meter) noteBeat(seq uint64, now, every time.Duration) {
+// noteWakeUp records that a timer, which should fire after period, has fired after elapsed.
+func (m *meter) noteWakeUp(elapsed, period time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.sent == nil || len(m.sent) > 64 {
-		m.sent = map[uint64]time.Duration{}
-	}
-	m.sent[seq] = now
-	if m.last > 0 {
-		m.pause = max(m.pause, now-m.last-every)
-	}
-	m.last = now
+	m.wakeLags.add(max(0, elapsed-period))
+	m.pauses.add(m.longestPause)
+	m.longestPause = 0
 }
 
+// noteBeat records that a beat was sent, and how late it was. interval is the intended time between beats.
+func (m *meter) noteBeat(seq uint64, now, interval time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.unanswered == nil || len(m.unanswered) > maxUnanswered {
+		m.unanswered = map[uint64]time.Duration{}
+	}
+	m.unanswered[seq] = now
+	if m.lastBeatAt > 0 {
+		m.longestPause = max(m.longestPause, now-m.lastBeatAt-interval)
+	}
+	m.lastBeatAt = now
+}
+
+// noteGrant records the answer to a beat.
 func (m *meter) noteGrant(seq uint64, now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if at, ok := m.sent[seq]; ok {
-		m.rtt.add(now - at)
-		delete(m.sent, seq)
+	if sentAt, ok := m.unanswered[seq]; ok {
+		m.roundTrips.add(now - sentAt)
+		delete(m.unanswered, seq)
 	}
 }
 
-// minSamples is how many measurements it takes to distinguish a slow machine from a hiccup.
-const minSamples = 120
-
-// usual returns the delays that one measurement in ten exceeds.
+// usual returns the delays that one measurement in ten exceeds. They are zero until there are enough measurements.
 func (m *meter) usual() lease.Measured {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.lag.n < minSamples {
+	if m.wakeLags.count < minSamples {
 		return lease.Measured{}
 	}
-	return lease.Measured{RTT: m.rtt.quantile(0.9), WakeLag: m.lag.quantile(0.9), Pause: m.pauses.quantile(0.9)}
+	return lease.Measured{
+		RTT:     m.roundTrips.quantile(0.9),
+		WakeLag: m.wakeLags.quantile(0.9),
+		Pause:   m.pauses.quantile(0.9),
+	}
 }
 
-// measured returns the measurements for lease.Check.
+// worst returns the longest delays, except for rare outliers.
+func (m *meter) worst() lease.Measured {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return lease.Measured{
+		RTT:     m.roundTrips.quantile(0.99),
+		WakeLag: m.wakeLags.quantile(0.999),
+		Pause:   m.pauses.quantile(1),
+	}
+}
+
+// measured returns the input of [lease.Check]: the worst delays, and the settings that decide how much they matter.
 func (o *overview) measured() lease.Measured {
-	o.heartbeater.meter.mu.Lock()
-	rtt, lag, pause := o.heartbeater.meter.rtt.quantile(0.99), o.heartbeater.meter.lag.quantile(0.999), o.heartbeater.meter.pauses.quantile(1)
-	o.heartbeater.meter.mu.Unlock()
-	s := o.store.Stats()
-	m := lease.Measured{RTT: rtt, Fsync: s.FsyncP99, WakeLag: lag, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
-	m.RideOut = o.permit.RideOut()
-	m.Voters = len(o.store.Voters())
-	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment
-		if !v.Voter && !v.Auxiliary && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
-			m.Voters++
+	measured := o.heartbeater.meter.worst()
+	disk := o.store.Stats()
+	measured.Fsync, measured.Apply = disk.FsyncP99, disk.ApplyMax
+	measured.Fencing = optionsOf(o.cib()).Fencing()
+	measured.RideOut = o.permit.RideOut()
+	measured.Voters = o.expectedVoters()
+	return measured
+}
+
+// expectedVoters counts the voters, including nodes that have just joined and will get their vote in a moment.
+func (o *overview) expectedVoters() int {
+	count := len(o.store.Voters())
+	for _, server := range o.store.Servers() {
+		awaitsVote := !server.Voter && !server.Auxiliary // an auxiliary never gets one
+		if awaitsVote && count < o.cfg.Voters && command.RecordOf(o.cib(), server.Node).Online {
+			count++
 		}
 	}
-	return m
+	return count
 }
 
-// Timing implements apiserver.Backend.
+// Timing implements apiserver.Backend. It lists the times that follow from the settings, the measured delays, and
+// whether each rule about the two holds.
 func (o *overview) Timing(context.Context) (api.Timing, error) {
-	t, m := o.timing, o.measured()
+	timing, measured := o.timing, o.measured()
 	value := func(name string, d time.Duration) api.TimingValue {
 		return api.TimingValue{Name: name, Value: api.FromDuration(d)}
 	}
-	out := api.Timing{
-		DetectWithin: api.FromDuration(t.DetectWithin),
+	return api.Timing{
+		DetectWithin: api.FromDuration(timing.DetectWithin),
 		Derived: []api.TimingValue{
-			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
-			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", o.heartbeater.computeGiveUp()), value("give-up of addresses", t.GiveUp),
-			value("ride-out", m.RideOut),
+			value("beat", timing.Beat),
+			value("heartbeat", timing.Heartbeat),
+			value("promise", timing.Promise),
+			value("dc-lease", timing.DCLease),
+			value("node-lease", timing.NodeLease),
+			value("former-dc", timing.FormerDC),
+			value("commit-timeout", timing.CommitTimeout),
+			value("slot", timing.Slot),
+			value("stall-bound", timing.Stall),
+			value("give-up", o.heartbeater.computeGiveUp()),
+			value("give-up of addresses", timing.GiveUp),
+			value("ride-out", measured.RideOut),
 		},
 		Measured: []api.TimingValue{
-			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),
-			value("longest pause", m.Pause),
+			value("round trip p99", measured.RTT),
+			value("fsync p99", measured.Fsync),
+			value("wake-up lag p99.9", measured.WakeLag),
+			value("longest apply", measured.Apply),
+			value("longest pause", measured.Pause),
 		},
-		Realtime: o.cfg.Realtime,
-		Smallest: api.FromDuration(lease.Smallest(m)),
-	}
-	broken := map[string]lease.Violation{}
-	for _, v := range lease.Check(t, m) {
-		broken[v.Name] = v
+		Realtime:     o.cfg.Realtime,
+		Smallest:     api.FromDuration(lease.Smallest(measured)), // the shortest detect-within that would work
+		Inequalities: checkTimingRules(timing, measured),
+	}, nil
+}
+
+// checkTimingRules returns all rules of package lease, with a remedy for each that is violated.
+func checkTimingRules(timing lease.Timing, measured lease.Measured) (results []api.TimingInequality) {
+	violations := map[string]lease.Violation{}
+	for _, violation := range lease.Check(timing, measured) {
+		violations[violation.Name] = violation
 	}
 	for _, rule := range lease.Rules {
-		v, bad := broken[rule.Name]
-		i := api.TimingInequality{Name: rule.Name, Text: cmp.Or(v.Text, rule.Text), Holds: !bad, Warning: v.Warning}
-		if bad {
-			i.Remedy = lease.Remedy(t, m, rule.Name)
+		violation, isViolated := violations[rule.Name]
+		result := api.TimingInequality{
+			Name:    rule.Name,
+			Text:    cmp.Or(violation.Text, rule.Text),
+			Holds:   !isViolated,
+			Warning: violation.Warning,
 		}
-		out.Inequalities = append(out.Inequalities, i)
+		if isViolated {
+			result.Remedy = lease.Remedy(timing, measured, rule.Name)
+		}
+		results = append(results, result)
 	}
-	return out, nil
+	return results
 }

@@ -10,11 +10,12 @@ import (
 	"systole/resources/executor"
 )
 
-// This file lets a DC ask a node which operations it is still running, for example on a former DC's orders, before it plans.
+// This file lets the DC (the node that is elected to coordinate the cluster) ask a node which operations it is still
+// running, before the DC makes a plan. A former DC may have ordered them, and their results are not in the log yet.
 
 const pathUnfinished = "/rpc/unfinished"
 
-// unfinishedTimeout is the request's timeout. It is short, because the DC cannot plan meanwhile. Without an answer, it probes.
+// unfinishedTimeout is short, because the DC cannot plan meanwhile. Without an answer, it probes the node's resources.
 const unfinishedTimeout = time.Second
 
 // inquirer sends that request for the DC, and answers it on each node.
@@ -25,39 +26,47 @@ type inquirer struct {
 	exec *executor.Executor
 }
 
-func (q inquirer) ask(ctx context.Context, i controller.Inquire) controller.Answered {
+// ask puts the question to a node, which may be this one. A failed request is only logged.
+func (q inquirer) ask(ctx context.Context, question controller.Inquire) controller.Answered {
 	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
 	defer cancel()
-	a := controller.Answered{Inquire: i}
+	answer := controller.Answered{Inquire: question}
 	var err error
-	if i.Node == q.name {
-		a.Unfinished, err = q.here(ctx)
+	if question.Node == q.name {
+		answer.Unfinished, err = q.unfinishedHere(ctx)
 	} else {
-		err = q.rpc.call(ctx, i.Node, pathUnfinished, struct{}{}, &a.Unfinished)
+		err = q.rpc.call(ctx, question.Node, pathUnfinished, struct{}{}, &answer.Unfinished)
 	}
 	if err != nil {
-		q.log.Debug("a node has not reported its running operations", "node", i.Node, "err", err)
+		q.log.Debug("a node has not reported its running operations", "node", question.Node, "err", err)
 	}
-	return a
+	return answer
 }
 
+// answer answers POST /rpc/unfinished.
 func (q inquirer) answer(r *http.Request, _ struct{}) (int, any) {
-	all, err := q.here(r.Context())
+	unfinished, err := q.unfinishedHere(r.Context())
 	if err != nil {
 		return http.StatusPreconditionFailed, refusalOf(err)
 	}
-	return http.StatusOK, all
+	return http.StatusOK, unfinished
 }
 
-// here returns the operations that still run on this node, once the results of all others are in the log.
-func (q inquirer) here(ctx context.Context) (all []controller.Unfinished, _ error) {
+// unfinishedHere returns the operations that still run on this node, once the results of all others are in the log.
+func (q inquirer) unfinishedHere(ctx context.Context) (unfinished []controller.Unfinished, _ error) {
 	orders, err := q.exec.Unfinished(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range orders {
-		all = append(all, controller.Unfinished{Key: o.Key, Instance: o.Op.Instance, Action: o.Op.Action, Timeout: o.StartDelay + o.Op.Timeout,
-			Source: o.Op.Meta["migrate_source"], Target: o.Op.Meta["migrate_target"]})
+	for _, order := range orders {
+		unfinished = append(unfinished, controller.Unfinished{
+			Key:      order.Key,
+			Instance: order.Op.Instance,
+			Action:   order.Op.Action,
+			Timeout:  order.StartDelay + order.Op.Timeout,
+			Source:   order.Op.Meta["migrate_source"],
+			Target:   order.Op.Meta["migrate_target"],
+		})
 	}
-	return all, q.exec.Delivered(ctx)
+	return unfinished, q.exec.Delivered(ctx)
 }

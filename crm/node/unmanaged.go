@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 
 	"systole/crm/config/cib"
 	"systole/crm/consensus/command"
@@ -12,75 +11,90 @@ import (
 	"systole/resources/plaintext"
 )
 
-// A node stops its resources when its lease (its permission to run them) ends, but nobody would start an unmanaged one again.
-// This file finds out whether a node runs only unmanaged resources, so that they can be spared, and warns if any were stopped.
+// The cluster neither starts nor stops an unmanaged resource. But a node stops all its resources when its lease (its
+// permission to run them) ends, and nobody would start an unmanaged one again. So this file finds out whether a node
+// runs only unmanaged resources, in which case it keeps them. If it runs others too, and has stopped all, this file
+// warns the administrator.
 
 // unmanaged knows which resources on this node the cluster leaves alone.
 type unmanaged struct {
-	name string
-	cib  func() *cib.CIB
-
+	name   string
+	cib    func() *cib.CIB // this node's copy of the replicated configuration and status
 	config *configCache
-	// stopped are the instances that the end of the lease has stopped here. The DC deletes the history of a lost node, so the
-	// cause must be reported again with the probe that follows. Only the reporter's goroutine uses it.
-	stopped map[string]bool
+
+	// stoppedAtLeaseEnd has the resources that the end of the lease has stopped here, and that were not probed or
+	// started since. Only the reporter's goroutine uses it.
+	stoppedAtLeaseEnd map[string]bool
 }
 
-// runsOnlyUnmanaged reports whether this node runs at least one resource, and the cluster manages none of them. A node in
-// maintenance has no managed resources. Fence devices are ignored.
-func (u *unmanaged) runsOnlyUnmanaged(active []*executor.Active) (foundUnmanaged bool) {
+// runsOnlyUnmanaged reports whether this node runs at least one resource, and the cluster manages none of them. Fence
+// devices do not count.
+func (u *unmanaged) runsOnlyUnmanaged(active []*executor.Active) bool {
 	c := u.cib()
-	for _, a := range active {
-		switch {
-		case a.Op.Agent.Class == resources.ClassStonith:
-		case u.config.isManaged(c, a.ID):
-			return u.config.inMaintenance(c, u.name)
-		default:
-			foundUnmanaged = true
+	runsAny := false
+	for _, resource := range active {
+		if resource.Op.Agent.Class == resources.ClassStonith {
+			continue
 		}
+		if u.config.isManaged(c, resource.ID) {
+			return u.config.inMaintenance(c, u.name) // on a node in maintenance, all resources count as unmanaged
+		}
+		runsAny = true
 	}
-	return foundUnmanaged
+	return runsAny
 }
 
-// stoppedByLease reports whether a result shows an unmanaged instance that was stopped because the lease ended. It keeps state,
-// so call it for every result, in order.
-func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (byLease bool) {
+// stoppedByLease reports whether a result must be marked as that of an unmanaged resource that the end of the lease has
+// stopped. It keeps state, so call it for every result, in order.
+func (u *unmanaged) stoppedByLease(instance string, report executor.Report) bool {
+	byLease := false
 	switch {
-	case r.Cause == leaseholder.LeaseEnded && r.Op.Action == resources.ActionStop:
-		u.stopped[instance], byLease = true, true
-	case r.Op.IsProbe() || r.Op.Action.MayActivate():
-		byLease = u.stopped[instance] && r.Result.Code == resources.NotRunning
-		delete(u.stopped, instance)
+	case report.Op.Action == resources.ActionStop && report.Cause == leaseholder.LeaseEnded:
+		u.stoppedAtLeaseEnd[instance] = true
+		byLease = true
+	case report.Op.IsProbe() || report.Op.Action.MayActivate():
+		// The cluster deletes the history of a lost node, and with it the mark. So mark the probe after its return too.
+		byLease = u.stoppedAtLeaseEnd[instance] && report.Result.Code == resources.NotRunning
+		delete(u.stoppedAtLeaseEnd, instance)
 	}
 	return byLease && !u.config.isManaged(u.cib(), instance)
 }
 
-// warnings name the unmanaged resources that the end of a lease has stopped, and that nobody has started since.
-func (u *unmanaged) warnings() (out []string) {
+// warnings names, for each node, the unmanaged resources that have that mark, and that nobody has started since.
+func (u *unmanaged) warnings() (warnings []string) {
 	c := u.cib()
-	for r := range command.Records(c) {
+	for node := range command.Records(c) {
 		var ids []string
-		for h := range r.Histories() {
-			stoppedByLease := h.Last().StoppedByLease() && h.Last().Stopped()
-			if stoppedByLease && !u.config.isManaged(c, h.Resource()) && !handledSince(c, h) {
-				ids = append(ids, h.Resource())
+		for history := range node.Histories() {
+			isMarkedAndStopped := history.Last().StoppedByLease() && history.Last().Stopped()
+			if isMarkedAndStopped && !u.config.isManaged(c, history.Resource()) && !handledSince(c, history) {
+				ids = append(ids, history.Resource())
 			}
 		}
 		if ids != nil {
-			out = append(out, fmt.Sprintf("Node %s stopped %s when it lost its lease (its permission to run resources). These resources are unmanaged, so the cluster will not start them again. "+
-				`Return them to cluster control ("crm resource manage" or "crm resource maintenance RESOURCE off"), or start them by hand and run "crm resource refresh".`, r.Name, plaintext.Some(ids, namesShown)))
+			warnings = append(warnings, fmt.Sprintf(
+				"Node %s stopped %s when it lost its lease (its permission to run resources). "+
+					"These resources are unmanaged, so the cluster will not start them again. "+
+					`Return them to cluster control ("crm resource manage" or `+
+					`"crm resource maintenance RESOURCE off"), or start them by hand and run "crm resource refresh".`,
+				node.Name, plaintext.Some(ids, namesShown)))
 		}
 	}
-	return out
+	return warnings
 }
 
-// handledSince reports whether the cluster has done more than probe a resource, on any node, since the last operation of a history.
-func handledSince(c *cib.CIB, h command.History) bool {
-	return slices.ContainsFunc(slices.Collect(command.Records(c)), func(r command.NodeRecord) bool {
-		last := r.History(h.Resource()).Last()
-		byCluster := last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease()
-		return byCluster && last.Changed().Compare(h.Last().Changed()) >= 0
-	})
+// handledSince reports whether the cluster has done more than monitor a resource, on any node, since the last operation
+// in one node's history of that resource.
+func handledSince(c *cib.CIB, history command.History) bool {
+	since := history.Last().Changed()
+	for node := range command.Records(c) {
+		last := node.History(history.Resource()).Last()
+		isByCluster := last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease()
+		if isByCluster && !last.Changed().Before(since) {
+			return true
+		}
+	}
+	return false
 }
 
 // Manages reports whether the cluster may start and stop an instance on this node.

@@ -11,57 +11,64 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file handles configuration changes while a machine of a two-node cluster has lost its peer and cannot commit to the log.
-// It accepts the few changes that concern only its own resources, and refuses the others with an explanation.
+// This file handles configuration changes while a machine of a two-node cluster has lost its peer. Raft cannot commit
+// then. The machine manages its own resources (its scope) with a private copy of the configuration, if it has made one.
+// It accepts the few changes that concern only those resources, and refuses the others with an explanation.
 
-// waitsAlone reports whether the machine has no DC and does not hear its peer, as after a boot alone.
-func waitsAlone(r pair.Mode) bool { return r.Waits && r.Scope == nil && r.Report.Facts.PeerMissing() }
-
-// proposeApart makes a change that the machine can take by itself, and refuses any other.
-func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Mode) (api.ProposeReply, error) {
-	live, _, err := command.Live(d.cib(), e, d.gateway.members())
-	if err != nil {
-		return api.ProposeReply{}, refusedApart(pair.ErrNeedsPeer, r)
-	}
-	reply, err := d.amend(ctx, live)
-	if err != nil {
-		return api.ProposeReply{}, refusedApart(err, r)
-	}
-	out := replyOf(proposeResult{Reply: reply})
-	if reply.Code == exit.OK {
-		out.Notice = fmt.Sprintf("the change is in effect on %s only; it will apply to the whole cluster when %s is back or is known to be off", d.name, r.Report.Peer)
-	}
-	return out, nil
+// waitsAlone reports whether the machine neither hears its peer nor manages any resources, as after a boot alone.
+func waitsAlone(mode pair.Mode) bool {
+	return mode.Waits && mode.Scope == nil && mode.Report.Facts.PeerMissing()
 }
 
-// refusedApart returns the error for a refused change: the reason, the state of the pair, and the commands that still work.
-func refusedApart(why error, r pair.Mode) error {
-	text := r.Report.Sentence()
-	if !errors.Is(why, pair.ErrNeedsPeer) {
-		text = why.Error() + ". " + text
+// proposeApart applies a change to the private copy if the machine may make it by itself, and refuses any other.
+func (d *documents) proposeApart(ctx context.Context, entry command.Entry, mode pair.Mode) (api.ProposeReply, error) {
+	adapted, _, err := command.Live(d.cib(), entry, d.gateway.members()) // as for any change to a running cluster
+	if err != nil {
+		return api.ProposeReply{}, refusedApart(pair.ErrNeedsPeer, mode)
 	}
-	if r.Scope != nil {
-		text += fmt.Sprintf(` Meanwhile, "crm resource stop", "start", "restart" and "cleanup" work for the resources on %s.`, r.Report.Node)
+	result, err := d.amend(ctx, adapted)
+	if err != nil {
+		return api.ProposeReply{}, refusedApart(err, mode)
 	}
-	if r.Report.Facts.Fencing && r.Needed != "" {
+	reply := replyOf(proposeResult{Reply: result})
+	if result.Code == exit.OK {
+		reply.Notice = fmt.Sprintf("the change is in effect on %s only; "+
+			"it will apply to the whole cluster when %s is back or is known to be off", d.name, mode.Report.Peer)
+	}
+	return reply, nil
+}
+
+// refusedApart returns the error for a refused change: the reason, the state of the two machines, and the commands that
+// still work.
+func refusedApart(reason error, mode pair.Mode) error {
+	text := mode.Report.Sentence()
+	if !errors.Is(reason, pair.ErrNeedsPeer) { // that reason would add nothing to the state
+		text = reason.Error() + ". " + text
+	}
+	if mode.Scope != nil {
+		text += fmt.Sprintf(` Meanwhile, "crm resource stop", "start", "restart" and "cleanup" work `+
+			`for the resources on %s.`, mode.Report.Node)
+	}
+	if neededPeer := mode.Needed; mode.Report.Facts.Fencing && neededPeer != "" {
 		text += fmt.Sprintf(` To fence %s with a corrected address or password, run "stonith_admin --reboot %[1]s" `+
-			`with "--option ip=ADDRESS" or "--secret-option password".`, r.Needed)
+			`with "--option ip=ADDRESS" or "--secret-option password".`, neededPeer)
 	}
 	return &api.Error{Code: api.CodeQuorum, Message: text}
 }
 
-// refuseAttribute returns an error if a transient attribute must not be changed while the peer is lost.
-func (a *attributes) refuseAttribute(u api.AttrUpdate) error {
-	r := a.mode()
-	if r.Scope == nil {
+// refuseAttribute returns an error if a transient node attribute must not be changed while the peer is lost.
+func (a *attributes) refuseAttribute(update api.AttrUpdate) error {
+	mode := a.mode()
+	if mode.Scope == nil {
 		return nil
 	}
-	value := ""
-	if u.Value != nil {
-		value = *u.Value
+	value := "" // for a deletion
+	if update.Value != nil {
+		value = *update.Value
 	}
-	if err := pair.RefuseAttribute(u.Node, u.Name, value, pair.Read(optionsOf(a.cib())).Takeover); err != nil {
-		return refusedApart(err, r)
+	takeover := pair.Read(optionsOf(a.cib())).Takeover // the option two-node-takeover
+	if err := pair.RefuseAttribute(update.Node, update.Name, value, takeover); err != nil {
+		return refusedApart(err, mode)
 	}
 	return nil
 }

@@ -9,117 +9,146 @@ import (
 
 	"systole/crm/config/cib"
 	"systole/crm/consensus/command"
+	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 )
 
-// This file records the timeout of this node's watchdog in the CIB, for fencing without a device. The daemon stops feeding
-// the watchdog if its lease has ended and resources may still run, so the DC can fence a node by withholding its lease and
-// waiting that long. The DC must never rely on the option have-watchdog, which is only a summary.
+// This file records the timeout of this node's hardware watchdog in the CIB (the replicated configuration and status).
+// That allows fencing without a device. The daemon stops feeding the watchdog if its lease (its permission to run
+// resources) has ended, and resources may still run. So the DC, the node that coordinates the cluster, can fence a node
+// by withholding its lease and waiting for the recorded time. The real time must therefore never be longer.
+//
+// The time has two parts: the device's own timeout, and an extension that lets the node survive a short loss of contact
+// (the option ride-out).
 
 // watchdog keeps the CIB's record of this node's watchdog true.
 type watchdog struct {
 	name   string
 	log    *slog.Logger
 	store  replica
-	record func() command.NodeRecord
+	record func() command.NodeRecord // this node's state in the CIB
 
-	timeout time.Duration             // 0 without a watchdog
-	allow   func(time.Duration) error // see Config.AllowWatchdog
-	gateway *gateway
+	timeout        time.Duration             // the device's own timeout; 0 without a watchdog
+	allowExtension func(time.Duration) error // limits the extension; see Config.AllowWatchdog
+	gateway        *gateway
 }
 
-// recorded reports whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started here.
-func (w *watchdog) recorded() bool {
+// isAsQuickAsRecorded reports whether this node's watchdog keeps what the CIB promises. If it does not, nothing may be
+// started here.
+func (w *watchdog) isAsQuickAsRecorded() bool {
 	recorded := w.record().Watchdog
-	return recorded == 0 || w.timeout > 0 && w.timeout <= recorded
+	if recorded == 0 { // the cluster does not rely on a watchdog here
+		return true
+	}
+	return w.timeout > 0 && w.timeout <= recorded
 }
 
-// run keeps the timeout of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to date.
+// run keeps the record up to date until ctx is done.
 func (w *watchdog) run(ctx context.Context) {
 	for {
-		s, dc := w.store.Snapshot(), w.store.DC()
-		rideOut := w.rideOut(s.CIB)
-		// The DC must never wait too briefly, so raise the CIB's value before the device's timeout, and lower it afterwards.
-		if err := w.allow(min(rideOut, command.RecordOf(s.CIB, w.name).WatchdogRideOut)); err != nil {
-			w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
+		snapshot, leadership := w.store.Snapshot(), w.store.DC()
+		committed, err := w.update(ctx, snapshot.CIB, leadership)
+		switch {
+		case err != nil:
 			if !wake.Sleep(ctx, voterInterval) {
 				return
 			}
-			continue
-		}
-		entry := w.ownEntry(s.CIB, rideOut)
-		if entry == nil && dc.Active {
-			entry = w.haveWatchdogEntry(s.CIB)
-		}
-		if entry != nil {
-			p, err := w.gateway.propose(ctx, *entry)
-			if err == nil {
-				err = p.Reply.Err()
-			}
-			if err == nil {
-				_, err = w.store.WaitIndex(ctx, p.Index)
-			}
-			if err != nil && !wake.Sleep(ctx, voterInterval) {
+		case committed: // look again at once: a longer extension may now be allowed
+		default:
+			select {
+			case <-ctx.Done():
 				return
+			case <-snapshot.Next:
+			case <-leadership.Next:
 			}
-			continue
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.Next:
-		case <-dc.Next:
 		}
 	}
 }
 
-// rideOut returns how much the watchdog should add to its timeout: the cluster's grace period for a silent node.
-func (w *watchdog) rideOut(c *cib.CIB) time.Duration {
+// update sets the device's extension, and commits one correction of the CIB if any is needed.
+func (w *watchdog) update(ctx context.Context, c *cib.CIB, leadership store.DC) (committed bool, err error) {
+	// The device gets the shorter of the wanted and the recorded extension. So a longer one reaches the CIB first, and
+	// a shorter one the device.
+	wanted, recorded := w.wantedExtension(c), command.RecordOf(c, w.name).WatchdogRideOut
+	if err := w.allowExtension(min(wanted, recorded)); err != nil {
+		w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
+		return false, err
+	}
+	entry := w.ownEntry(c, wanted)
+	if entry == nil && leadership.Active {
+		entry = w.haveWatchdogEntry(c)
+	}
+	if entry == nil {
+		return false, nil
+	}
+	err = w.commit(ctx, *entry)
+	return err == nil, err
+}
+
+// commit proposes an entry, and waits until this node's copy of the CIB has it.
+func (w *watchdog) commit(ctx context.Context, entry command.Entry) error {
+	proposed, err := w.gateway.propose(ctx, entry)
+	if err != nil {
+		return err
+	}
+	if err := proposed.Reply.Err(); err != nil {
+		return err
+	}
+	_, err = w.store.WaitIndex(ctx, proposed.Index)
+	return err
+}
+
+func (w *watchdog) wantedExtension(c *cib.CIB) time.Duration {
 	if w.timeout == 0 {
 		return 0
 	}
 	return rideOutOf(c)
 }
 
-// ownEntry makes the log entry with this node's watchdog; nil if the CIB has it already.
-func (w *watchdog) ownEntry(c *cib.CIB, rideOut time.Duration) *command.Entry {
-	r := command.RecordOf(c, w.name)
-	recorded := r.Watchdog == w.timeout && r.WatchdogRideOut == rideOut
-	if recorded || !slices.Contains(command.NodeNames(c), w.name) {
+// ownEntry makes the log entry that records this node's watchdog. It returns nil if the record is correct, or if the
+// CIB does not list this node yet.
+func (w *watchdog) ownEntry(c *cib.CIB, extension time.Duration) *command.Entry {
+	record := command.RecordOf(c, w.name)
+	isCorrect := record.Watchdog == w.timeout && record.WatchdogRideOut == extension
+	if isCorrect || !slices.Contains(command.NodeNames(c), w.name) {
 		return nil
 	}
-	e := w.gateway.entry(command.KindNode)
-	e.Node = command.SetPatientWatchdog(w.name, w.timeout, rideOut)
-	return &e
+	entry := w.gateway.entry(command.KindNode)
+	entry.Node = command.SetPatientWatchdog(w.name, w.timeout, extension)
+	return &entry
 }
 
-// haveWatchdogEntry makes the log entry that corrects have-watchdog; nil if it is correct.
+// haveWatchdogEntry makes the log entry that corrects the option have-watchdog; nil if it is correct. The DC keeps that
+// option as a summary, and must never rely on it.
 func (w *watchdog) haveWatchdogEntry(c *cib.CIB) *command.Entry {
-	have := watchdogsEverywhere(c)
-	if optionsOf(c).Truth("have-watchdog") == have {
+	allHaveOne := watchdogsEverywhere(c)
+	if optionsOf(c).Truth("have-watchdog") == allHaveOne {
 		return nil
 	}
-	set := cib.New("cluster_property_set", "id", "cib-bootstrap-options").Append(
-		cib.New("nvpair", "id", "cib-bootstrap-options-have-watchdog", "name", "have-watchdog", "value", strconv.FormatBool(have)))
-	e := w.gateway.entry(command.KindCIB)
-	e.Change = &command.Change{Ops: []command.Op{
+	option := cib.New("nvpair",
+		"id", "cib-bootstrap-options-have-watchdog", "name", "have-watchdog", "value", strconv.FormatBool(allHaveOne))
+	section := cib.New("crm_config").Append(
+		cib.New("cluster_property_set", "id", "cib-bootstrap-options").Append(option))
+	entry := w.gateway.entry(command.KindCIB)
+	entry.Change = &command.Change{Ops: []command.Op{
+		// Delete the option first, because it may also be in other property sets.
 		{Kind: cib.OpDeleteAll, XPath: "/cib/configuration/crm_config//nvpair[@name='have-watchdog']"},
-		{Kind: cib.OpModify, Section: "crm_config", Data: cib.New("crm_config").Append(set).String(), AllowCreate: true},
+		{Kind: cib.OpModify, Section: "crm_config", Data: section.String(), AllowCreate: true},
 	}}
-	return &e
+	return &entry
 }
 
-// watchdogsEverywhere reports whether every node that may run something has a watchdog.
+// watchdogsEverywhere reports whether there are nodes that may run resources, and all of them have a watchdog.
 func watchdogsEverywhere(c *cib.CIB) bool {
-	have := false
-	for e := range command.ClusterNodes(c) {
-		if command.IsWitness(e) {
+	foundAny := false
+	for node := range command.ClusterNodes(c) {
+		if command.IsWitness(node) { // it only votes
 			continue
 		}
-		if command.RecordOf(c, e.Get("uname")).Watchdog == 0 {
+		if command.RecordOf(c, node.Get("uname")).Watchdog == 0 {
 			return false
 		}
-		have = true
+		foundAny = true
 	}
-	return have
+	return foundAny
 }

@@ -7,7 +7,7 @@ func farmStory(name string) string { return "integration/sim.TestFarm/" + name +
 // auxiliaryMutants remove the rules for auxiliaries, the machines without a vote beside a pair.
 var auxiliaryMutants = []mutant{
 	{name: "A1 further machines vote", test: farmStory("all_off_and_a_shutdown"),
-		edits: []edit{{"crm/node/voters.go", "p.Voteless = true", ""}}},
+		edits: []edit{{"crm/node/voters.go", "peer.Voteless = true", ""}}},
 	{name: "A1 a vote comes with the recall", test: "crm/consensus/store.TestNextChange",
 		edits: []edit{{"crm/consensus/store/voters.go", "Step: Recall,", "Step: Promote,"}}},
 	{name: "A2 nobody prolongs", test: farmStory("the_DC_crashes"),

@@ -115,7 +115,7 @@ var pairMutants = []mutant{
 	{name: "a dirty machine resigns", test: "crm/control/pair.TestDirtyMachineKeepsItsVote",
 		edits: []edit{{"crm/control/pair/facts.go", "f.ShuttingDown && !f.Dirty", "f.ShuttingDown"}}},
 	{name: "it resigns before its stops", test: "crm/node.TestPairShutdownWithAFailedStop",
-		edits: []edit{{"crm/node/leave.go", "quiet := d.remind(", "d.resign(ctx)\nquiet := d.remind("}}},
+		edits: []edit{{"crm/node/leave.go", "stopReminders := ", "d.resign(ctx)\nstopReminders := "}}},
 
 	{name: "an isolated machine keeps everything", test: inTime,
 		edits: []edit{{"crm/control/pair/state.go", "f.cutOff() && !f.MayKeepServices", "false"}}},

@@ -30,7 +30,10 @@ func TestPartsOfANodeNameWhatTheyNeed(t *testing.T) {
 }
 
 // given are the fields that a part gets from its node. The compiler does not notice when one is left out.
-var given = []string{"name", "incarnation", "started", "timing", "clock", "log", "store", "cib", "lastKnown", "record", "known", "mode"}
+var given = []string{
+	"name", "incarnation", "started", "timing", "clock", "log", "store",
+	"cib", "lastKnown", "record", "withNewestCIB", "mode",
+}
 
 func TestPartsOfANodeGetWhatTheyName(t *testing.T) {
 	files := parse(t)["crm/node"]
