@@ -51,7 +51,7 @@ func (p *Permit) Spares(instance string) bool {
 	return ridesOut || s.spared.Has(instance) || s.deferrable.Has(instance)
 }
 
-// quickStop is the duty to stop the quick resources after a lease has expired. The zero value means that there is none.
+// quickStop is the pending stop of the quick resources after a lease has expired. It is zero if there is none.
 type quickStop struct {
 	leaseEnd  time.Duration // when that lease expired
 	resources lease.Primitives
