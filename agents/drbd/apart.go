@@ -9,32 +9,38 @@ import (
 	"systole/resources"
 )
 
-// This file keeps a standby that its peer has left behind from being promoted, until an administrator accepts the loss.
+// This file keeps a standby from being promoted if it may lack writes that clients have seen confirmed.
+//
+// The two disks of a mirror are "apart" from the loss of their connection until they are in sync again. Without
+// fencing, the primary goes on writing meanwhile, and cannot tell the standby, whose disk DRBD still calls up to date.
+// Such a standby is "left behind". It marks its own disk as outdated, so that it is promoted only if an administrator
+// accepts the loss with "crm cluster mirror accept-loss".
 
-// noteApart records that the disks may differ since a time, unless an earlier one is known.
-func (m mirror) noteApart(since time.Time) {
-	if r := m.record; r.Apart.IsZero() || since.Before(r.Apart) {
-		r.Apart = since.UTC().Truncate(time.Second)
+// noteApartSince records that the disks may differ since a time, unless an earlier one is known.
+func (m mirror) noteApartSince(since time.Time) {
+	if r := m.record; r.ApartSince.IsZero() || since.Before(r.ApartSince) {
+		r.ApartSince = since.UTC().Truncate(time.Second)
 	}
 }
 
-// followConnection records since when the mirror is apart, and whether the peer may be writing meanwhile.
-func (m mirror) followConnection(ctx context.Context, s State) {
+// recordConnection records since when the mirror is apart, and whether the peer may be writing meanwhile.
+func (m mirror) recordConnection(ctx context.Context, s State) {
 	r := m.record
-	if s.Connected() || s.Promoted() {
-		r.Follows = s.peerPromoted()
+	if s.Connected() || s.Promoted() { // otherwise the peer's role is unknown, and the last known one stays
+		r.PeerWasPrimary = s.peerPromoted()
 	}
 	if s.Connected() {
-		r.Broke = time.Time{}
-	} else if r.Broke.IsZero() {
-		r.Broke = time.Now().UTC().Round(0)
+		r.DisconnectedAt = time.Time{}
+	} else if r.DisconnectedAt.IsZero() {
+		r.DisconnectedAt = time.Now().UTC().Round(0) // without the monotonic reading, as in the file
 	}
 	switch {
 	case s.Whole():
 		r.noteInSync()
-	case r.Apart.IsZero() && !s.Connected():
-		unnoticed, _ := m.Notice(ctx, m.name) // the last monitor may have seen a connection that was already dead
-		m.noteApart(r.lastSeen.Add(-unnoticed))
+	case r.ApartSince.IsZero() && !s.Connected():
+		// The last monitor may have seen a connection that was already dead.
+		detectionTime, _ := m.Notice(ctx, m.name)
+		m.noteApartSince(r.lastInSync.Add(-detectionTime))
 	}
 }
 
@@ -43,19 +49,22 @@ const noticeSkew = 2 * time.Second
 
 // mayBeLeftBehind reports whether this is a standby that has lost its primary, and still takes its disk for current.
 func (m mirror) mayBeLeftBehind(s State) bool {
-	return m.record.Follows && !m.record.Broke.IsZero() && !s.Promoted() && s.peerUnknown() && s.Current()
+	hasLostPrimary := m.record.PeerWasPrimary && !m.record.DisconnectedAt.IsZero()
+	return hasLostPrimary && !s.Promoted() && s.peerUnknown() && s.Current()
 }
 
-// leftBehind reports whether the peer may have served clients after the mirror broke. What it served before is on both disks.
-func (m mirror) leftBehind(s State) (since time.Time, is bool) {
-	from, until := m.cfg.LeftBehind()
-	return from, m.mayBeLeftBehind(s) && until.After(m.record.Broke.Add(-noticeSkew))
+// leftBehind reports whether the peer may have served clients after the connection was lost, and since when it served.
+// What it served earlier is on both disks.
+func (m mirror) leftBehind(s State) (since time.Time, isLeftBehind bool) {
+	servedFrom, servedUntil := m.cfg.LeftBehind()
+	servedAfterDisconnect := servedUntil.After(m.record.DisconnectedAt.Add(-noticeSkew))
+	return servedFrom, m.mayBeLeftBehind(s) && servedAfterDisconnect
 }
 
 // awaitLeftBehind returns true when [mirror.leftBehind] holds, and false when ctx is done.
 func (m mirror) awaitLeftBehind(ctx context.Context, s State) bool {
 	for retry.Sleep(ctx, 5*pollInterval) {
-		if _, is := m.leftBehind(s); is {
+		if _, isLeftBehind := m.leftBehind(s); isLeftBehind {
 			return true
 		}
 	}
@@ -64,13 +73,14 @@ func (m mirror) awaitLeftBehind(ctx context.Context, s State) bool {
 
 // outdateIfLeftBehind outdates a disk whose peer may have gone on writing. It reports whether it has done so.
 func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
-	since, leftBehind := m.leftBehind(s)
-	if !leftBehind {
+	since, isLeftBehind := m.leftBehind(s)
+	if !isLeftBehind {
 		return false
 	}
 	live, _ := m.settings(ctx, m.name)
-	if peerWaits := slices.Contains(live.values("fencing"), "resource-and-stonith"); peerWaits {
-		m.record.Follows = false
+	// With this policy, a primary that has lost its peer suspends its writes, so this disk lacks nothing.
+	if slices.Contains(live.values("fencing"), "resource-and-stonith") {
+		m.record.PeerWasPrimary = false
 		return false
 	}
 	if err := m.adm(ctx, "outdate", m.name); err != nil {
@@ -78,13 +88,15 @@ func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
 		return false
 	}
 	m.cfg.Log.Warn("the mirror's disk is now outdated, because its peer may have gone on writing", "rsc", m.op.Resource)
-	m.noteApart(since)
-	m.record.Follows = false // an administrator who forces a promotion must not be overruled
+	m.noteApartSince(since)
+	m.record.PeerWasPrimary = false // outdate it only once, or an administrator who forces it back would be overruled
 	return true
 }
 
 // lossAccepted reports whether an administrator wants this disk promoted, although it may lack its peer's last writes.
 func (m mirror) lossAccepted(s State) bool {
-	mayBeForced := s.intact() && !s.Promoted() && !s.besideCurrentPeer() && !m.record.Apart.IsZero()
-	return mayBeForced && m.ownAttribute(resources.MirrorLossAccepted.Attribute(m.name)) == timeText(m.record.Apart)
+	mayBeForced := s.intact() && !s.Promoted() && !s.besideCurrentPeer() && !m.record.ApartSince.IsZero()
+	// The administrator's attribute names the time, so that it does not apply to a later loss.
+	lossAttribute := resources.MirrorLossAccepted.Attribute(m.name)
+	return mayBeForced && m.ownAttribute(lossAttribute) == timeText(m.record.ApartSince)
 }

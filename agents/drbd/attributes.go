@@ -10,8 +10,10 @@ import (
 )
 
 // This file tells the cluster about this node's disk, and learns about the peer's, through transient node attributes.
+// [resources.MirrorFact] lists them. Each node writes only its own.
 
-// readAttributes returns those of all nodes. Without an answer from the cluster there are none.
+// readAttributes returns the attributes of all nodes, by node and name.
+// Without an answer from the cluster there are none.
 func (m mirror) readAttributes(ctx context.Context) map[string]map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
@@ -27,43 +29,47 @@ func (m mirror) scoreOf(node string) int {
 	return score
 }
 
-// peerFacts is what the other nodes say of their disks.
+// peerFacts is what the other nodes have published about their disks.
 type peerFacts struct {
-	score      int // the highest
-	unverified bool
-	equal      time.Time
+	score        int       // the highest promotion score
+	unverified   bool      // one of the disks is not trusted
+	foundEqualAt time.Time // when the latest comparison of the disks ended
 }
 
-func (m mirror) peer() (p peerFacts) {
-	for node, has := range m.attributes() {
+func (p peerFacts) isTrustedAndPromotable() bool { return p.score > 0 && !p.unverified }
+
+func (m mirror) peerFacts() (p peerFacts) {
+	for node, attrs := range m.attributes() {
 		if node == m.op.Node {
 			continue
 		}
 		p.score = max(p.score, m.scoreOf(node))
-		p.unverified = p.unverified || has[resources.MirrorUnverified.Attribute(m.name)] != ""
-		if equal, _ := time.Parse(time.RFC3339, has[resources.MirrorEqual.Attribute(m.name)]); equal.After(p.equal) {
-			p.equal = equal
+		p.unverified = p.unverified || attrs[resources.MirrorUnverified.Attribute(m.name)] != ""
+		equal, _ := time.Parse(time.RFC3339, attrs[resources.MirrorEqual.Attribute(m.name)]) // zero if it is not set
+		if equal.After(p.foundEqualAt) {
+			p.foundEqualAt = equal
 		}
 	}
 	return p
 }
 
-// publish brings this node's attributes in line with its record.
+// publish brings this node's attributes in line with its record. An empty value removes an attribute.
 func (m mirror) publish(ctx context.Context, s State) {
 	r := m.record
-	untrusted, apart, apartDelay := "", "", time.Duration(0)
+	untrusted, apartSince, apartDelay := "", "", time.Duration(0)
 	if r.Trust != trusted {
 		untrusted = "true"
 	}
 	if s.Promoted() {
+		// A change right after a promotion would make the cluster plan again, and delay the failover.
 		apartDelay = scoreDelay
-	} else if s.intact() && !s.besideCurrentPeer() {
-		apart = timeText(r.Apart)
+	} else if s.intact() && !s.besideCurrentPeer() { // a standby with a complete copy, and no peer to update it
+		apartSince = timeText(r.ApartSince)
 	}
 	m.setFact(ctx, resources.MirrorUnverified, untrusted, 0)
-	m.setFact(ctx, resources.MirrorApart, apart, apartDelay)
-	m.setFact(ctx, resources.MirrorEqual, timeText(r.Equal), 0)
-	if apart == "" {
+	m.setFact(ctx, resources.MirrorApart, apartSince, apartDelay)
+	m.setFact(ctx, resources.MirrorEqual, timeText(r.FoundEqualAt), 0)
+	if apartSince == "" { // an accepted loss no longer applies
 		m.setFact(ctx, resources.MirrorLossAccepted, "", apartDelay)
 	}
 }

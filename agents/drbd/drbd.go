@@ -256,7 +256,7 @@ func (m mirror) stop(ctx context.Context) error {
 		return err
 	}
 	m.observe(ctx, s)
-	defer m.remember()
+	defer m.saveRecord()
 	if err := m.stepDown(ctx, s); err != nil {
 		return err
 	}
@@ -427,12 +427,12 @@ func (m mirror) monitor(ctx context.Context) error {
 // observe updates the record from the state of a mirror that is up.
 func (m mirror) observe(ctx context.Context, s State) {
 	m.reviseTrust(s)
-	m.followConnection(ctx, s)
+	m.recordConnection(ctx, s)
 }
 
 // report saves the record, and tells the cluster what follows from it.
 func (m mirror) report(ctx context.Context, s State) {
-	m.remember()
+	m.saveRecord()
 	m.publish(ctx, s)
 	m.updateScore(ctx, s)
 }

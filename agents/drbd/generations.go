@@ -2,13 +2,15 @@ package drbd
 
 import (
 	"context"
-	"slices"
 	"strings"
 )
 
-// This file reads DRBD's generation identifiers, which name the version of the data on a disk.
+// This file reads DRBD's generation identifiers, which name the version of the data on a disk. DRBD keeps them in the
+// disk's metadata, and compares them with the peer's to decide in which direction it copies.
 
-// generations is what "drbdadm get-gi" prints: a line for each volume, with fields between colons.
+// generations is what "drbdadm get-gi" prints. It has a line for each volume, which begins like this:
+//
+//	CURRENT:BITMAP:HISTORY1:HISTORY2:consistent:was-up-to-date:was-primary
 type generations string
 
 // The fields that DRBD 8 and 9 have in common. The first four are UUIDs, and the others are flags.
@@ -26,28 +28,32 @@ func (m mirror) generations(ctx context.Context) (generations, error) {
 	return generations(strings.TrimSpace(out)), err
 }
 
-// each reports whether there are volumes, and the fields of each satisfy the predicate.
-func (g generations) each(is func(fields []string) bool) bool {
+// allVolumes reports whether there are volumes, and the fields of each satisfy the predicate.
+func (g generations) allVolumes(holds func(fields []string) bool) bool {
 	lines := strings.Fields(string(g))
-	return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {
+	for _, line := range lines {
 		fields := strings.Split(line, ":")
-		return len(fields) <= wasPrimaryField || !is(fields)
-	})
+		if len(fields) <= wasPrimaryField || !holds(fields) {
+			return false
+		}
+	}
+	return len(lines) > 0
 }
 
 // neverWroteAlone reports whether the peer has every write that this side has acknowledged.
 func (g generations) neverWroteAlone() bool {
-	return g.each(func(fields []string) bool { return strings.Trim(fields[bitmapField], "0") == "" })
+	return g.allVolumes(func(fields []string) bool { return strings.Trim(fields[bitmapField], "0") == "" })
 }
 
 // crashedAsPrimary reports whether a disk that is down was never demoted.
 func (g generations) crashedAsPrimary() bool {
-	return g.each(func(fields []string) bool { return fields[wasPrimaryField] == "1" })
+	return g.allVolumes(func(fields []string) bool { return fields[wasPrimaryField] == "1" })
 }
 
-// precedes reports whether g is an earlier state of the disk that later has.
+// precedes reports whether g is an earlier state of the same disk as later. DRBD moves a replaced current UUID into the
+// other UUID fields, so it is enough to find that of g anywhere in later.
 func (g generations) precedes(later generations) bool {
-	return g != later && g.each(func(fields []string) bool {
+	return g != later && g.allVolumes(func(fields []string) bool {
 		const significant = 15 // the last digit of a UUID changes with the role
 		current := fields[currentField]
 		isBlank := len(strings.TrimLeft(current, "0")) <= 1

@@ -13,9 +13,11 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// This file stores what the agent knows about a disk, and DRBD does not. DESIGN.md has the rules.
+// This file stores what the agent knows about this node's disk of a mirror, and DRBD does not. DRBD's "UpToDate" means
+// only that no write is known to be missing. That is wrong for a disk that was restored from a snapshot (trust.go), and
+// for a standby whose primary went on writing without it (apart.go).
 
-// trust says how far DRBD's word that the disk is up to date can be believed.
+// trust says how far the agent believes DRBD's statement that the disk is up to date.
 type trust string
 
 const (
@@ -24,38 +26,44 @@ const (
 	rolledBack trust = "rolled back" // it does come from a snapshot
 )
 
-// record is the content of a disk's file.
+// record is the content of /var/lib/drbd/systole-NAME.json.
 type record struct {
 	Trust trust `json:"trust"`
-	// Boot is the boot in which the mirror is up, and StoppedAt has its generation identifiers after a clean stop.
-	Boot      string      `json:"boot,omitempty"`
-	StoppedAt generations `json:"stopped_at,omitempty"`
-	Rollback  uint64      `json:"rollback,omitempty"` // the last [Config.Rollback] that has been acted on
+	// UpInBoot is the ID of the boot in which the agent has brought the mirror up; "" while it is down.
+	UpInBoot string `json:"boot,omitempty"`
+	// GenerationsAtStop is set from a clean stop until the next start.
+	GenerationsAtStop generations `json:"stopped_at,omitempty"`
+	// HandledRollback is the last [Config.Rollback] that has been acted on.
+	HandledRollback uint64 `json:"rollback,omitempty"`
 
-	Follows bool      `json:"follows,omitempty"` // the peer was primary when the two were last connected
-	Broke   time.Time `json:"broke,omitzero"`    // when the agent found the connection lost; zero while there is one
-	Apart   time.Time `json:"apart,omitzero"`    // since when the disks may differ; zero while they are in sync
+	// PeerWasPrimary is true if the peer was primary when the two were last connected.
+	PeerWasPrimary bool `json:"follows,omitempty"`
+	// DisconnectedAt is when the agent found the connection lost; zero while there is one.
+	DisconnectedAt time.Time `json:"broke,omitzero"`
+	// ApartSince is the time since which the two disks may differ; zero while they are in sync.
+	ApartSince time.Time `json:"apart,omitzero"`
 
-	Comparison comparison `json:"comparison,omitzero"`
-	Equal      time.Time  `json:"equal,omitzero"` // when the last comparison ended
-	Due        time.Time  `json:"due"`            // when the next slow one begins
+	Comparison       comparison `json:"comparison,omitzero"` // the one in progress
+	FoundEqualAt     time.Time  `json:"equal,omitzero"`      // when the last comparison ended
+	NextComparisonAt time.Time  `json:"due"`                 // when the next monthly one begins
 }
 
-// recordFile is a record that has been read. The file's time is when the mirror was last seen in sync.
+// recordFile is a record that has been read from its file.
 type recordFile struct {
 	record
-	path     string
-	saved    record // what the file has
-	isNew    bool   // there is no file yet
-	lastSeen time.Time
+	path       string
+	saved      record    // what the file has
+	isNew      bool      // there is no file yet
+	lastInSync time.Time // when the mirror was last seen in sync; stored as the file's modification time
 }
 
-// readRecord returns the record of a mirror. A disk without one is new to the agent, which knows nothing against it.
+// readRecord returns the record of a mirror. A disk without a record is trusted, because the agent knows nothing
+// against it. A disk whose record is damaged is unverified.
 func (m mirror) readRecord() *recordFile {
 	now := time.Now()
-	f := &recordFile{path: m.root + "/var/lib/drbd/systole-" + m.name + ".json", lastSeen: now}
+	f := &recordFile{path: m.root + "/var/lib/drbd/systole-" + m.name + ".json", lastInSync: now}
 	if info, err := os.Stat(f.path); err == nil {
-		f.lastSeen = info.ModTime()
+		f.lastInSync = info.ModTime()
 	}
 	text, err := os.ReadFile(f.path)
 	if err == nil {
@@ -64,7 +72,10 @@ func (m mirror) readRecord() *recordFile {
 	f.record = f.saved
 	if err != nil {
 		f.isNew = errors.Is(err, fs.ErrNotExist)
-		f.record = record{Trust: unverified, Boot: m.boot(), Rollback: m.cfg.Rollback(), Due: now.Add(firstComparisonAfter)}
+		f.record = record{
+			Trust: unverified, UpInBoot: m.bootID(), HandledRollback: m.cfg.Rollback(),
+			NextComparisonAt: now.Add(firstComparisonAfter),
+		}
 	}
 	if f.isNew {
 		f.Trust = trusted
@@ -92,22 +103,22 @@ func (f *recordFile) save() error {
 	return nil
 }
 
-// noteInSync records that the mirror is in sync now. It does not wait for the disk, because every monitor calls it.
+// noteInSync records that the mirror is in sync now. Every monitor calls it, so it only touches the file.
 func (f *recordFile) noteInSync() {
-	f.Apart = time.Time{}
+	f.ApartSince = time.Time{}
 	_ = os.Chtimes(f.path, time.Time{}, time.Now()) // an older time only overstates a loss
 }
 
-// remember saves the record. An error is only logged, because a full system disk must not stop the mirror. The old record then
-// fails the check at the next start, so the disk is compared.
-func (m mirror) remember() {
+// saveRecord saves the record. An error is only logged, because a full system disk must not stop the mirror. The old
+// record then fails the check at the next start, so the disk is compared.
+func (m mirror) saveRecord() {
 	if err := m.record.save(); err != nil {
 		m.cfg.Log.Warn("cannot save the state of the mirror", "rsc", m.op.Resource, "err", err)
 	}
 }
 
-// boot identifies this boot of the machine.
-func (t Tools) boot() string {
+// bootID identifies this boot of the machine.
+func (t Tools) bootID() string {
 	id, _ := os.ReadFile(t.root + "/proc/sys/kernel/random/boot_id")
 	return cmp.Or(strings.TrimSpace(string(id)), "unknown")
 }

@@ -7,9 +7,11 @@ import (
 	"systole/resources"
 )
 
-// This file sets the promotion score, by which the cluster chooses the primary.
+// This file sets the promotion score, by which the cluster chooses the primary of a mirror: the node with the highest
+// score is promoted, and one without a score never is.
+// The score follows from DRBD's state, and from the agent's [trust] in the disk.
 
-// The positions in adjust_master_score, by the state of the local disk.
+// These are the indexes into the four scores of the parameter adjust_master_score, by the state of the local disk.
 const (
 	scoreConsistent   = iota // consistent, but possibly outdated
 	scorePeerUpToDate        // not up to date, but connected to a disk that is
@@ -24,14 +26,20 @@ const infinity = 1_000_000
 // delay the failover after a stop or the loss of the peer.
 const scoreDelay = 10 * time.Second
 
+// noScore removes the score, so that this instance is not promoted.
+const noScore = -1
+
+// updateScore publishes the score for the mirror's state.
 func (m mirror) updateScore(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
-	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
-	if m.op.Action != resources.ActionStart && score > 0 && secondaryLostPeer && score < m.scoreOf(m.op.Node) {
-		delay = scoreDelay
-	}
 	if score <= 0 {
-		score = -1 // remove the score, so that this instance is not promoted
+		m.setScore(ctx, noScore, delay)
+		return
+	}
+	// This node is probably about to be promoted, and the lower score must not hold that up.
+	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
+	if m.op.Action != resources.ActionStart && secondaryLostPeer && score < m.scoreOf(m.op.Node) {
+		delay = scoreDelay
 	}
 	m.setScore(ctx, score, delay)
 }
@@ -49,12 +57,12 @@ func (m mirror) setScore(ctx context.Context, score int, delay time.Duration) {
 // score returns the promotion score, which the worst volume determines.
 func (m mirror) score(s State) int {
 	yieldToPrimary, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary"))
-	switch {
+	switch { // the first case that matches decides
 	case m.lossAccepted(s):
 		return m.scores[scoreUpToDate]
-	case yieldToPrimary && s.peerPromoted(), s.promotionBlocker() != nil, m.standsBack(s):
+	case yieldToPrimary && s.peerPromoted(), s.promotionBlocker() != nil, m.withholdsScore(s):
 		return 0
-	case m.holdsOffMoves(s):
+	case m.blocksPlannedMoves(s):
 		return infinity
 	case s.Current() && (s.Promoted() || !s.peerUnknown()):
 		return m.scores[scoreUpToDate]
@@ -66,22 +74,27 @@ func (m mirror) score(s State) int {
 	return m.scores[scoreConsistent]
 }
 
-// holdsOffMoves reports whether this side should be the primary until a comparison has ended.
-func (m mirror) holdsOffMoves(s State) bool {
+// blocksPlannedMoves reports whether this side should be the primary until an untrusted disk has been compared. It then
+// gets the score infinity.
+func (m mirror) blocksPlannedMoves(s State) bool {
 	switch {
 	case !s.Current() || !s.Connected():
 		return false
-	case m.record.Trust == trusted:
-		return m.peer().unverified
+	case m.record.Trust == trusted: // the trusted disk is the better one
+		return m.peerFacts().unverified
 	}
-	return s.Promoted()
+	return s.Promoted() // an untrusted disk that is already in use stays in use
 }
 
-// standsBack reports whether this side must not offer itself: it was rolled back, or its peer has yet to hold off moves.
-func (m mirror) standsBack(s State) bool {
+// withholdsScore reports whether a standby with an untrusted disk must not offer itself for promotion. One that was
+// rolled back never does. An unverified one waits until a peer that comes first has published the score infinity.
+func (m mirror) withholdsScore(s State) bool {
 	if s.Promoted() || m.record.Trust == trusted {
 		return false
 	}
-	peerComesFirst := s.besideCurrentPeer() && (s.peerPromoted() || !m.peer().unverified)
-	return m.record.Trust == rolledBack || peerComesFirst && m.peer().score < infinity
+	peerComesFirst := s.besideCurrentPeer() && (s.peerPromoted() || !m.peerFacts().unverified)
+	if m.record.Trust == rolledBack {
+		return true
+	}
+	return peerComesFirst && m.peerFacts().score < infinity
 }

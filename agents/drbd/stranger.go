@@ -7,28 +7,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file keeps a stranger from ending the mirror. When a machine fails to prove that it knows the secret, DRBD goes to
-// StandAlone, and no longer waits for the real peer. Only the kernel's log tells that from a split brain, or from an
-// administrator's "drbdadm disconnect", both of which must last.
+// This file keeps a stranger (a machine without the mirror's shared secret) from ending the replication. When a machine
+// fails to authenticate, DRBD goes to the state StandAlone, and no longer waits for the real peer. A split brain and an
+// administrator's "drbdadm disconnect" lead to the same state, and must last. Only the kernel's log tells them apart.
 
-// reconnectAfterStranger offers a new connection if a failed authentication has ended the last one. It reports whether it has.
+// reconnectAfterStranger offers a new connection if a failed authentication has ended the last one.
+// It reports whether it has.
 func (m mirror) reconnectAfterStranger(ctx context.Context, s State) bool {
 	if !s.Alone || !authenticationEnded(m.cfg.KernelLog(), m.name) {
 		return false
 	}
-	m.cfg.Log.Warn("a machine without the mirror's secret was refused; waiting for the peer again", "rsc", m.op.Resource)
+	m.cfg.Log.Warn("a machine without the mirror's secret was refused; waiting for the peer again",
+		"rsc", m.op.Resource)
 	return m.adm(ctx, "connect", m.name) == nil
 }
 
 // authenticationEnded reports whether a resource's latest connection has failed to authenticate.
 func authenticationEnded(kernelLog, resource string) (failed bool) {
 	for line := range strings.Lines(kernelLog) {
-		isOurs := strings.Contains(line, "drbd "+resource+":") || strings.Contains(line, "drbd "+resource+" ") // DRBD 9 adds the peer
+		// DRBD 8 writes "drbd r0: ...", and DRBD 9 "drbd r0 PEER: ...".
+		isOurs := strings.Contains(line, "drbd "+resource+":") || strings.Contains(line, "drbd "+resource+" ")
 		switch {
 		case !isOurs:
 		case strings.HasSuffix(strings.TrimSpace(line), "Authentication of peer failed"):
 			failed = true
-		case strings.Contains(line, "conn( StandAlone ->"):
+		case strings.Contains(line, "conn( StandAlone ->"): // a new connection has been offered since
 			failed = false
 		}
 	}

@@ -6,12 +6,17 @@ import (
 	"slices"
 )
 
-// This file keeps a disk that may come from a snapshot from being taken for current. DESIGN.md has the rules.
+// This file keeps a disk that may come from a snapshot from being taken for current.
+//
+// DRBD takes such a disk for one that has crashed, and sends it only the writes since the connection broke. All writes
+// between the snapshot and that moment would be missing without notice. So a disk is [trusted] only if it comes back
+// exactly as it was stopped. Any other is [unverified] until it has been compared with its peer (compare.go), or
+// [rolledBack] if it is known to be old, until it has been copied in full.
 
 // distrust lowers the trust in the disk, and gives up any comparison that has begun.
 func (m mirror) distrust(to trust, why string) {
 	m.record.Comparison = comparison{}
-	if m.record.Trust != rolledBack {
+	if m.record.Trust != rolledBack { // that is the lowest already
 		m.record.Trust = to
 	}
 	m.cfg.Log.Warn("the mirror's disk must be checked against its peer: "+why, "rsc", m.op.Resource)
@@ -19,13 +24,13 @@ func (m mirror) distrust(to trust, why string) {
 
 // noticeRollback acts on the cluster's evidence that the whole machine was restored.
 func (m mirror) noticeRollback() {
-	if latest := m.cfg.Rollback(); latest != 0 && latest != m.record.Rollback {
-		m.record.Rollback = latest
+	if latest := m.cfg.Rollback(); latest != 0 && latest != m.record.HandledRollback {
+		m.record.HandledRollback = latest
 		m.distrust(rolledBack, "this machine was restored from a snapshot")
 	}
 }
 
-// examineDisk judges a disk that is down, and keeps it from overwriting a better one when it connects.
+// examineDisk decides how far a disk is trusted. Call it before the mirror is brought up.
 func (m mirror) examineDisk(ctx context.Context) error {
 	r := m.record
 	if r.isNew {
@@ -33,55 +38,62 @@ func (m mirror) examineDisk(ctx context.Context) error {
 	}
 	found, err := m.generations(ctx)
 	switch {
-	case err == nil && found == r.StoppedAt:
-	case found.precedes(r.StoppedAt):
+	case err == nil && found == r.GenerationsAtStop: // it is as the agent left it
+	case found.precedes(r.GenerationsAtStop):
 		m.distrust(rolledBack, "it is older than when it was stopped")
 	default:
 		m.distrust(unverified, "it was not stopped cleanly")
 	}
 	m.noticeRollback()
-	m.noteApart(r.lastSeen)
-	r.Boot, r.StoppedAt = m.boot(), ""
-	m.remember()
+	m.noteApartSince(r.lastInSync)
+	r.UpInBoot, r.GenerationsAtStop = m.bootID(), ""
+	m.saveRecord()
 	if r.Trust == trusted {
 		return nil
 	}
 	m.publish(ctx, State{}) // before the peer can see the connection
+	return m.yieldToPeer(ctx, found)
+}
 
-	peerHasAll := r.Trust == rolledBack || m.peer().score > 0 && !m.peer().unverified
+// yieldToPeer keeps an untrusted disk that is down from overwriting its peer's when the two connect.
+func (m mirror) yieldToPeer(ctx context.Context, found generations) error {
+	isRolledBack := m.record.Trust == rolledBack
+	peerIsBetter := isRolledBack || m.peerFacts().isTrustedAndPromotable()
 	switch {
-	case !found.neverWroteAlone():
+	case !found.neverWroteAlone(): // it may have writes that the peer lacks, and those must not be given up
 		return nil
-	case found.crashedAsPrimary() && peerHasAll:
-		if err := m.adm(ctx, "apply-al", m.name); err != nil { // DRBD refuses to edit metadata that a crash has left behind
+	case found.crashedAsPrimary() && peerIsBetter:
+		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
+		// DRBD refuses to edit metadata that a crash has left behind, until the activity log has been applied.
+		if err := m.adm(ctx, "apply-al", m.name); err != nil {
 			return err
 		}
 		return m.adm(ctx, "--", "--force", markInconsistent, "set-gi", m.name)
-	case r.Trust == rolledBack:
-		_ = m.adm(ctx, "outdate", m.name) // DRBD refuses that for a disk which is even worse
+	case isRolledBack:
+		_ = m.adm(ctx, "outdate", m.name) // DRBD refuses that only for a disk that is in an even worse state
 	}
 	return nil
 }
 
 // noteCleanStop records the state in which the disk was left, after the mirror has been taken down.
 func (m mirror) noteCleanStop(ctx context.Context) {
-	m.record.Boot = ""
-	m.record.StoppedAt, _ = m.generations(ctx) // without them, the disk is compared after its next start
+	m.record.UpInBoot = ""
+	m.record.GenerationsAtStop, _ = m.generations(ctx) // without them, the disk is compared after its next start
 }
 
-// noteDown records that the mirror has been taken down behind the agent's back.
+// noteDown records that the mirror has been taken down by another program.
 func (m mirror) noteDown() {
-	if !m.record.isNew && m.record.Boot == m.boot() {
-		m.record.Boot = ""
-		m.remember()
+	if !m.record.isNew && m.record.UpInBoot == m.bootID() {
+		m.record.UpInBoot = ""
+		m.saveRecord()
 	}
 }
 
 // reviseTrust updates the trust in a disk that is up.
 func (m mirror) reviseTrust(s State) {
 	r := m.record
-	if r.Boot != m.boot() {
-		r.Boot, r.StoppedAt = m.boot(), ""
+	if r.UpInBoot != m.bootID() {
+		r.UpInBoot, r.GenerationsAtStop = m.bootID(), ""
 		m.distrust(unverified, "another program has brought it up")
 	}
 	m.noticeRollback()
@@ -104,14 +116,17 @@ func (m mirror) copyFromPeer(ctx context.Context) error {
 	return nil
 }
 
-// preferPeersData makes a disk that is about to be promoted serve its peer's data, if that is more trustworthy.
+// preferPeersData makes a disk that is about to be promoted serve its peer's data, if only the peer's disk is trusted.
+// DRBD reads from the peer until the copy is complete.
 func (m mirror) preferPeersData(ctx context.Context, s State) error {
-	if m.record.Trust == trusted || s.Promoted() || !s.besideCurrentPeer() || s.peerPromoted() || m.peer().unverified {
+	isUntrustedStandby := m.record.Trust != trusted && !s.Promoted()
+	peerIsCurrentStandby := s.besideCurrentPeer() && !s.peerPromoted()
+	if !isUntrustedStandby || !peerIsCurrentStandby || m.peerFacts().unverified {
 		return nil
 	}
 	if !s.Whole() {
 		return fmt.Errorf("%s has not been compared with its peer, and is still syncing", m.name)
 	}
-	defer m.remember()
+	defer m.saveRecord()
 	return m.copyFromPeer(ctx)
 }

@@ -50,11 +50,11 @@ func (m mirror) warning(ctx context.Context, s State, stalled error) error {
 // leftBehindWarning says how to go on with a disk that may lack its peer's last writes, while that peer is out of reach.
 func (m mirror) leftBehindWarning(s State) error {
 	isBarred := !s.Current() || m.record.Trust == rolledBack
-	if !isBarred || !s.intact() || s.Promoted() || s.Alone || s.besideCurrentPeer() || m.record.Apart.IsZero() {
+	if !isBarred || !s.intact() || s.Promoted() || s.Alone || s.besideCurrentPeer() || m.record.ApartSince.IsZero() {
 		return nil
 	}
 	return fmt.Errorf(`the mirror %s, whose local disk is %s, may lack what its peer has written since %s; bring the peer back, `+
-		`or, if it is gone for good, run "crm cluster mirror accept-loss %[1]s"`, m.name, s.Disks(), m.record.Apart.Format("2006-01-02 15:04:05 MST"))
+		`or, if it is gone for good, run "crm cluster mirror accept-loss %[1]s"`, m.name, s.Disks(), m.record.ApartSince.Format("2006-01-02 15:04:05 MST"))
 }
 
 // fault returns why the data is not on all disks, or why this side could not be promoted; nil if all is well.
