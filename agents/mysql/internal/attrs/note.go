@@ -11,24 +11,26 @@ import (
 	"systole/resources"
 )
 
-// This file has the permanent node attributes, on which the decision to promote relies. The parameter "permanent" is
-// always the map of all of them, by node and name, that [Store.Notes] returns.
+// This file has the permanent node attributes, on which the decision to promote relies.
+
+// NodeAttrs has the permanent attributes of all nodes, by node and name. [Store.Notes] reads them from the cluster.
+type NodeAttrs map[string]map[string]string
 
 // RequirePrimary fails unless this instance is the primary on record.
-func (a Store) RequirePrimary(ctx context.Context) (permanent map[string]map[string]string, err error) {
-	notes, permanent, err := a.Notes(ctx)
+func (a Store) RequirePrimary(ctx context.Context) (nodeAttrs NodeAttrs, err error) {
+	notes, nodeAttrs, err := a.Notes(ctx)
 	if node, last, _ := lineage.Latest(notes); err == nil && (node != a.op.Node || last.Role != lineage.RolePrimary) {
 		err = fmt.Errorf("%s is not the primary", a.String())
 	}
-	return permanent, err
+	return nodeAttrs, err
 }
 
 // TablesAttr returns the attribute that says whether a node's server has tables.
 func (a Store) TablesAttr() string { return a.Resource() + "-has-tables" }
 
 // WriteHasTables records whether this node's server has tables, if that has changed.
-func (a Store) WriteHasTables(ctx context.Context, has bool, permanent map[string]map[string]string) error {
-	if has == (permanent[a.op.Node][a.TablesAttr()] == "true") {
+func (a Store) WriteHasTables(ctx context.Context, has bool, nodeAttrs NodeAttrs) error {
+	if has == (nodeAttrs[a.op.Node][a.TablesAttr()] == "true") {
 		return nil
 	}
 	return a.cluster.Keep(ctx, a.op, a.TablesAttr(), strconv.FormatBool(has))
@@ -37,13 +39,13 @@ func (a Store) WriteHasTables(ctx context.Context, has bool, permanent map[strin
 func (a Store) filteredAttr() string { return a.Resource() + "-filtered" }
 
 // IsFlawed reports whether a node has recorded that its data is flawed, for example by a replication filter.
-func (a Store) IsFlawed(node string, permanent map[string]map[string]string) bool {
-	return permanent[node][a.filteredAttr()] == "true"
+func (a Store) IsFlawed(node string, nodeAttrs NodeAttrs) bool {
+	return nodeAttrs[node][a.filteredAttr()] == "true"
 }
 
 // WriteFlawed records whether this instance's data is flawed, if that has changed.
-func (a Store) WriteFlawed(ctx context.Context, is bool, permanent map[string]map[string]string) error {
-	if is == a.IsFlawed(a.op.Node, permanent) {
+func (a Store) WriteFlawed(ctx context.Context, is bool, nodeAttrs NodeAttrs) error {
+	if is == a.IsFlawed(a.op.Node, nodeAttrs) {
 		return nil
 	}
 	return a.cluster.Keep(ctx, a.op, a.filteredAttr(), strconv.FormatBool(is))
@@ -53,15 +55,15 @@ func (a Store) WriteFlawed(ctx context.Context, is bool, permanent map[string]ma
 func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
 
 // Notes returns the note of each node that has one, and all permanent attributes, by node and name.
-func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, permanent map[string]map[string]string, err error) {
+func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, nodeAttrs NodeAttrs, err error) {
 	if a.cluster == nil {
 		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql can only run in a cluster")
 	}
-	if permanent, err = a.cluster.Kept(ctx, a.op); err != nil {
+	if nodeAttrs, err = a.cluster.Kept(ctx, a.op); err != nil {
 		return nil, nil, err
 	}
 	notes = map[string]lineage.Note{}
-	for node, attrs := range permanent {
+	for node, attrs := range nodeAttrs {
 		text, ok := attrs[a.lineageAttr()]
 		if !ok {
 			continue
@@ -70,7 +72,7 @@ func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, perman
 			return nil, nil, fmt.Errorf("attribute %s of node %s: %w", a.lineageAttr(), node, err)
 		}
 	}
-	return notes, permanent, nil
+	return notes, nodeAttrs, nil
 }
 
 // WriteNote replaces this node's note. When it succeeds, the change is committed in the cluster.

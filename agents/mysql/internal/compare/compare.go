@@ -74,7 +74,7 @@ type comparison struct {
 
 // CompareAll compares each running replica with this instance, which must be the primary.
 func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error) {
-	permanent, err := m.Attrs.RequirePrimary(ctx)
+	nodeAttrs, err := m.Attrs.RequirePrimary(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (m *Comparer) CompareAll(ctx context.Context) (all []Comparison, err error)
 	}
 	slices.Sort(peers)
 	for _, node := range peers {
-		c := comparison{m, node, m.Server.Connect(), m.Peers.Connect(m.Peers.Address(node, permanent))}
+		c := comparison{m, node, m.Server.Connect(), m.Peers.Connect(m.Peers.Address(node, nodeAttrs))}
 		found := Comparison{Primary: m.Node, Replica: node}
 		if err := c.run(ctx, &found); err != nil {
 			found.Error = err.Error()

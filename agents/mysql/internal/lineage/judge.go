@@ -25,8 +25,8 @@ type Instance struct {
 	ReadOnly bool
 	// History are all promotions in its history, by term.
 	History []Promotion
-	// Filter names a replication filter that it has or has had, or another flaw: it may lack writes that Applied includes.
-	Filter string
+	// Flaw says why it may lack writes that Applied includes, such as a replication filter that it once had; "" if none.
+	Flaw string
 }
 
 // Promotion is a row of the replicated table systole.term. Each promotion adds one, and begins a new term.
@@ -90,7 +90,7 @@ func Judge(f Facts) (Verdict, error) {
 	unfiltered := Facts{Self: f.Self, Notes: f.Notes}
 	var filtered []string
 	for _, i := range f.Instances {
-		if i.Filter == "" {
+		if i.Flaw == "" {
 			unfiltered.Instances = append(unfiltered.Instances, i)
 		} else {
 			filtered = append(filtered, i.Node)

@@ -209,7 +209,7 @@ func pos(t *testing.T, s string) gtid.Position {
 func TestJudgeLeavesFilteredOut(t *testing.T) {
 	at := func(text string) gtid.Position { p, _ := gtid.ParsePosition(text); return p }
 	f := Facts{
-		Instances: []Instance{{Node: "b", Term: 1, Nonce: "x", Applied: at("0-1-9"), Filter: "f"}, {Node: "c", Term: 1, Nonce: "x", Applied: at("0-1-5")}},
+		Instances: []Instance{{Node: "b", Term: 1, Nonce: "x", Applied: at("0-1-9"), Flaw: "f"}, {Node: "c", Term: 1, Nonce: "x", Applied: at("0-1-5")}},
 		Notes: map[string]Note{
 			"a": {Role: RolePrimary, Term: 1, Nonce: "x", With: []Member{{Node: "b", Gen: 1}, {Node: "c", Gen: 2}}},
 			"b": {Role: RoleReplica, Term: 1, Nonce: "x", Gen: 1, State: StateIn},

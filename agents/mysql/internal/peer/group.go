@@ -20,7 +20,14 @@ import (
 	"systole/resources"
 )
 
-// Group queries the servers of one clone. Its parameter permanent is always the node attributes from [attrs.Store.Notes].
+// This file asks the MySQL servers of a clone about their replication state, so that the agent can decide which of them
+// may be promoted, stopped or rebuilt without losing writes. It uses these terms:
+//
+//   - An instance is the server on one node, and its position is the set of transactions (GTIDs) that it has.
+//   - A note is a node's replication record in the cluster. The latest one names the primary; see [lineage.Note].
+//   - A flaw is a reason why an instance may lack writes that its position includes, such as a replication filter.
+
+// Group queries the servers of one clone, from the node Node.
 type Group struct {
 	Node    string
 	Server  *dbserver.Server // the local server; the others are assumed to have its dialect
@@ -33,7 +40,7 @@ type Group struct {
 
 // AskAll is like Ask for several nodes in parallel. It leaves out those that do not answer within the given time.
 func (g *Group) AskAll(
-	ctx context.Context, nodes []string, permanent map[string]map[string]string, within time.Duration,
+	ctx context.Context, nodes []string, nodeAttrs attrs.NodeAttrs, within time.Duration,
 ) []lineage.Instance {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -41,7 +48,7 @@ func (g *Group) AskAll(
 	var asking sync.WaitGroup
 	for at, node := range nodes {
 		asking.Go(func() {
-			if i, err := g.Ask(ctx, node, permanent); err == nil {
+			if i, err := g.Ask(ctx, node, nodeAttrs); err == nil {
 				answers[at] = i
 			}
 		})
@@ -51,53 +58,57 @@ func (g *Group) AskAll(
 }
 
 // Ask returns the replication state of the instance on a node.
-func (g *Group) Ask(ctx context.Context, node string, permanent map[string]map[string]string) (lineage.Instance, error) {
+func (g *Group) Ask(ctx context.Context, node string, nodeAttrs attrs.NodeAttrs) (lineage.Instance, error) {
 	if node == g.Node {
 		c := g.Server.Connect()
 		defer c.Close()
 		return g.AskSelf(ctx, c)
 	}
-	c := g.Connect(g.Address(node, permanent))
+	c := g.Connect(g.Address(node, nodeAttrs))
 	defer c.Close()
 	i, err := c.Instance(ctx, node)
-	if g.Attrs.IsFlawed(node, permanent) {
-		i.Filter = cmp.Or(i.Filter, "on record")
+	if g.Attrs.IsFlawed(node, nodeAttrs) {
+		i.Flaw = cmp.Or(i.Flaw, "on record") // the attribute says only that there is a flaw, and not which
 	}
 	return i, err
 }
 
-// MayHaveOnlyCopy reports whether this is a replica of a primary that no longer answers, so that a restart could lose writes.
+// MayHaveOnlyCopy reports whether this is a replica of a primary that no longer answers,
+// so that a restart could lose writes.
 func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
-	notes, permanent, err := g.Attrs.Notes(ctx)
+	notes, nodeAttrs, err := g.Attrs.Notes(ctx)
 	if err != nil {
-		return !ocferr.Is(err, resources.ErrConfigured) // without the notes, assume so, unless there is no cluster at all
+		hasCluster := !ocferr.Is(err, resources.ErrConfigured)
+		return hasCluster // if its notes cannot be read, assume the worst
 	}
 	node, last, _ := lineage.Latest(notes)
-	if own := notes[g.Node]; own.Role != lineage.RoleReplica || !last.Is(own.Term, own.Nonce) {
+	own := notes[g.Node]
+	followsLatestPrimary := own.Role == lineage.RoleReplica && last.Is(own.Term, own.Nonce)
+	if !followsLatestPrimary {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
 	defer cancel()
-	if i, err := g.Ask(ctx, node, permanent); err == nil && last.Is(i.Term, i.Nonce) {
-		return false
-	}
-	return true
+	primary, err := g.Ask(ctx, node, nodeAttrs)
+	primaryAnswers := err == nil && last.Is(primary.Term, primary.Nonce)
+	return !primaryAnswers
 }
 
 // AwaitSuccessor waits until some replica has received everything up to p, and returns its node. It returns "" if none
 // has within half of the remaining time.
-func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, permanent map[string]map[string]string) string {
+func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, nodeAttrs attrs.NodeAttrs) string {
 	wait, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
 	defer cancel()
 	peers, err := g.Attrs.RemainingPeers(ctx)
 	if err != nil {
-		g.Log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed", "err", err)
+		g.Log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed",
+			"err", err)
 	}
 	successors := make(chan string, len(peers))
 	var asking sync.WaitGroup
 	for _, node := range peers {
 		asking.Go(func() {
-			if g.awaitReceived(wait, node, p, permanent) {
+			if g.awaitReceived(wait, node, p, nodeAttrs) {
 				successors <- node
 				cancel()
 			}
@@ -105,13 +116,13 @@ func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, permanent m
 	}
 	asking.Wait()
 	close(successors)
-	return <-successors
+	return <-successors // the first one, or "" from the closed channel
 }
 
 // awaitReceived waits until a node's instance has received everything up to p. It gives up on one that does not answer.
-func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position, permanent map[string]map[string]string) bool {
+func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position, nodeAttrs attrs.NodeAttrs) bool {
 	for {
-		i, err := g.Ask(ctx, node, permanent)
+		i, err := g.Ask(ctx, node, nodeAttrs)
 		if err == nil && lineage.Reach(i).Covers(p) {
 			return true
 		}
@@ -122,29 +133,31 @@ func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position,
 }
 
 // RecordTables asks the running server whether it has tables, and stores the answer in a node attribute.
-func (g *Group) RecordTables(ctx context.Context, c *session.Session, permanent map[string]map[string]string) (has bool, err error) {
+func (g *Group) RecordTables(
+	ctx context.Context, c *session.Session, nodeAttrs attrs.NodeAttrs,
+) (has bool, err error) {
 	if has, err = g.Server.HasTables(ctx, c); err != nil {
 		return false, err
 	}
-	return has, g.Attrs.WriteHasTables(ctx, has, permanent)
+	return has, g.Attrs.WriteHasTables(ctx, has, nodeAttrs)
 }
 
 // AskSelf returns the local server's replication state. If it is a replica with a filter, its data is marked as flawed.
 func (g *Group) AskSelf(ctx context.Context, c *session.Session) (lineage.Instance, error) {
 	self, err := c.Instance(ctx, g.Node)
 	if self.ReadOnly {
-		if err := g.Server.AddFlaw(self.Filter); err != nil {
+		if err := g.Server.AddFlaw(self.Flaw); err != nil {
 			g.Log.Warn("cannot record that this replica has a replication filter", "err", err)
 		}
 	}
-	self.Filter = cmp.Or(self.Filter, g.Server.Flaw())
+	self.Flaw = cmp.Or(self.Flaw, g.Server.Flaw())
 	return self, err
 }
 
 // LivePrimary returns the other node whose server acts as the primary now, or an error. That server has every
 // acknowledged write, so this instance's data may be replaced.
 func (g *Group) LivePrimary(ctx context.Context) (string, error) {
-	notes, permanent, err := g.Attrs.Notes(ctx)
+	notes, nodeAttrs, err := g.Attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
 	switch {
 	case err != nil:
@@ -157,7 +170,7 @@ func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 	if err := g.Server.LearnDialect(ctx); err != nil {
 		return "", err
 	}
-	primary, err := g.Ask(ctx, node, permanent)
+	primary, err := g.Ask(ctx, node, nodeAttrs)
 	if err != nil {
 		return "", fmt.Errorf("the primary on %s does not answer: %w", node, err)
 	}
@@ -166,12 +179,13 @@ func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 
 // KeepsUp reports whether this replica reaches the present position of the primary at addr within half of StallTime.
 func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bool {
-	p := g.Connect(addr)
-	defer p.Close()
+	primary := g.Connect(addr)
+	defer primary.Close()
 	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
-	target, err := p.Logged(ask)
-	for until := time.Now().Add(timing.StallTime / 2); err == nil && time.Now().Before(until); time.Sleep(timing.PollInterval) {
+	target, err := primary.Logged(ask)
+	deadline := time.Now().Add(timing.StallTime / 2)
+	for ; err == nil && time.Now().Before(deadline); time.Sleep(timing.PollInterval) {
 		var self lineage.Instance
 		if self, err = c.Instance(ctx, g.Node); err == nil && lineage.Reach(self).Covers(target) {
 			return true
@@ -181,9 +195,9 @@ func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bo
 }
 
 // AnotherIsReady reports whether another instance is the primary, or could be promoted without this one.
-func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, permanent map[string]map[string]string) bool {
+func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, nodeAttrs attrs.NodeAttrs) bool {
 	peers, _ := g.Attrs.ActivePeers(ctx) // on error, no peer counts as ready
-	others := g.AskAll(ctx, peers, permanent, timing.ShortWait)
+	others := g.AskAll(ctx, peers, nodeAttrs, timing.ShortWait)
 	return slices.ContainsFunc(others, func(i lineage.Instance) bool {
 		_, err := lineage.Judge(lineage.Facts{Self: i.Node, Instances: others, Notes: notes})
 		return err == nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/optionfile"
 	"systole/agents/mysql/internal/session"
@@ -44,17 +45,17 @@ func (g *Group) OffersTLS(ctx context.Context, addr string) (bool, error) {
 }
 
 // Address returns host:port of a node's instance. The host is the attribute RSC_mysql_master_IP, or else the node's name.
-func (g *Group) Address(node string, permanent map[string]map[string]string) string {
-	return net.JoinHostPort(g.host(node, permanent), g.Port)
+func (g *Group) Address(node string, nodeAttrs attrs.NodeAttrs) string {
+	return net.JoinHostPort(g.host(node, nodeAttrs), g.Port)
 }
 
-func (g *Group) host(node string, permanent map[string]map[string]string) string {
-	return cmp.Or(permanent[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
+func (g *Group) host(node string, nodeAttrs attrs.NodeAttrs) string {
+	return cmp.Or(nodeAttrs[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
 }
 
 // Link returns how the others connect to this node's instance.
-func (g *Group) Link(permanent map[string]map[string]string) optionfile.Link {
-	return optionfile.Link{Host: g.host(g.Node, permanent), Port: g.Port}
+func (g *Group) Link(nodeAttrs attrs.NodeAttrs) optionfile.Link {
+	return optionfile.Link{Host: g.host(g.Node, nodeAttrs), Port: g.Port}
 }
 
 // LinkBlocker names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
@@ -64,8 +65,8 @@ func (g *Group) LinkBlocker(ctx context.Context, c *session.Session) string {
 	for name, value := range variables {
 		set.Set(name, value)
 	}
-	_, permanent, _ := g.Attrs.Notes(ctx) // on error, the node's name is its address
-	if err := set.LinkBlocker(g.Link(permanent)); err != nil {
+	_, nodeAttrs, _ := g.Attrs.Notes(ctx) // on error, the node's name is its address
+	if err := set.LinkBlocker(g.Link(nodeAttrs)); err != nil {
 		return fmt.Sprintf("on %s, %v", g.Node, err)
 	}
 	return ""

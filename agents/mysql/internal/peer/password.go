@@ -57,8 +57,8 @@ func (g *Group) hasPassword(ctx context.Context, c *session.Session) bool {
 		return true
 	}
 	// The socket login fails if the account requires TLS, or if one for localhost has the same name. So try TCP too.
-	_, permanent, err := g.Attrs.Notes(ctx)
-	return err == nil && g.admitsReplica(ctx, g.Connect(g.Address(g.Node, permanent)))
+	_, nodeAttrs, err := g.Attrs.Notes(ctx)
+	return err == nil && g.admitsReplica(ctx, g.Connect(g.Address(g.Node, nodeAttrs)))
 }
 
 // admitsReplica tries a login, and closes it.

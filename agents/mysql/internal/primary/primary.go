@@ -40,7 +40,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 	if err != nil {
 		return err
 	}
-	notes, permanent, err := p.Attrs.Notes(ctx)
+	notes, nodeAttrs, err := p.Attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 		}
 	}
 	if !stalled {
-		defer p.recordContent(ctx, c, permanent) // last, because it may write, and commits may block until the members are updated
+		defer p.recordContent(ctx, c, nodeAttrs) // last, because it may write, and commits may block until the members are updated
 	}
 	view, err := p.observeReplicas(ctx, c, notes, now)
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 	}
 	view.Stalled = stalled
 	view.Filtered = slices.DeleteFunc(slices.Clone(view.Connected),
-		func(node string) bool { return !p.Attrs.IsFlawed(node, permanent) })
+		func(node string) bool { return !p.Attrs.IsFlawed(node, nodeAttrs) })
 	switch {
 	case p.Single:
 		return nil
@@ -85,8 +85,8 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 }
 
 // recordContent records for the next primary whether there are tables, and which events are enabled.
-func (p *Primary) recordContent(ctx context.Context, c *session.Session, permanent map[string]map[string]string) {
-	if _, err := p.Peers.RecordTables(ctx, c, permanent); err != nil {
+func (p *Primary) recordContent(ctx context.Context, c *session.Session, nodeAttrs attrs.NodeAttrs) {
+	if _, err := p.Peers.RecordTables(ctx, c, nodeAttrs); err != nil {
 		p.Log.Info("cannot record whether the database has tables", "err", err)
 	}
 	p.Events.Record(ctx)

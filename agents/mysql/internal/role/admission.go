@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/optionfile"
@@ -23,7 +24,7 @@ func (o *Operation) admit(ctx context.Context, set optionfile.Settings) error {
 	if stoppedByAgent || o.hasRunInClone() {
 		return nil
 	}
-	notes, permanent, err := o.attrs.Notes(ctx) // a note is the replication record that a node has once it has joined the clone
+	notes, nodeAttrs, err := o.attrs.Notes(ctx) // a note is the replication record that a node has once it has joined the clone
 	if err != nil || len(notes) > 0 {
 		return err
 	}
@@ -33,7 +34,7 @@ func (o *Operation) admit(ctx context.Context, set optionfile.Settings) error {
 	}
 	blocker := set.Conflict()
 	if blocker == nil && !o.primary.Single {
-		blocker = set.LinkBlocker(o.peers.Link(permanent))
+		blocker = set.LinkBlocker(o.peers.Link(nodeAttrs))
 	}
 	if blocker == nil {
 		return nil
@@ -59,7 +60,7 @@ func (o *Operation) hasRunInClone() bool {
 
 // checkTableNames fails if the primary has another lower_case_table_names, so that this server would not find its tables.
 func (o *Operation) checkTableNames(
-	ctx context.Context, c *session.Session, primary string, permanent map[string]map[string]string,
+	ctx context.Context, c *session.Session, primary string, nodeAttrs attrs.NodeAttrs,
 ) error {
 	const ask = "SELECT @@global.lower_case_table_names"
 	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
@@ -68,7 +69,7 @@ func (o *Operation) checkTableNames(
 	if err != nil {
 		return err
 	}
-	p := o.peers.Connect(o.peers.Address(primary, permanent))
+	p := o.peers.Connect(o.peers.Address(primary, nodeAttrs))
 	defer p.Close()
 	theirs, err := p.Value(ctx, ask)
 	if err != nil || own == theirs {

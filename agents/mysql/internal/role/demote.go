@@ -41,7 +41,7 @@ func (o *Operation) demote(ctx context.Context) (err error) {
 // recordDemotion waits for a replica to receive everything, and records the final position. Semi-synchronous
 // replication stays on until the instance follows or is promoted, because MySQL takes a second to turn it off.
 func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) error {
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) erro
 		return err
 	}
 	if own := notes[o.op.Node]; isPromoted(self, notes) { // otherwise it was never promoted, and there is no demotion to record
-		successor := o.peers.AwaitSuccessor(ctx, self.Applied, permanent)
+		successor := o.peers.AwaitSuccessor(ctx, self.Applied, nodeAttrs)
 		o.log.Info("demoted", "position", self.Applied.String(), "peer", successor)
 		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleDemoted, Term: own.Term, Nonce: own.Nonce,
 			At: self.Applied, State: own.State}); err != nil {

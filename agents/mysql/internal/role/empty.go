@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -24,9 +25,9 @@ func (o *Operation) announceTables(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(timing.QueryTimeout, timing.Remaining(ctx)/4))
 	defer cancel()
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err == nil && len(notes) == 0 { // no node has joined the clone yet
-		err = o.attrs.WriteHasTables(ctx, true, permanent)
+		err = o.attrs.WriteHasTables(ctx, true, nodeAttrs)
 	}
 	if err != nil {
 		o.log.Info("cannot record that this node's database has tables", "err", err)
@@ -75,9 +76,10 @@ func isEmpty(err error) bool {
 
 // checkEmpty records whether this server has tables. It returns an [emptyError] if it has none and another node may have data.
 func (o *Operation) checkEmpty(
-	ctx context.Context, c *session.Session, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
+	ctx context.Context, c *session.Session, self lineage.Instance,
+	notes map[string]lineage.Note, nodeAttrs attrs.NodeAttrs,
 ) error {
-	has, err := o.peers.RecordTables(ctx, c, permanent)
+	has, err := o.peers.RecordTables(ctx, c, nodeAttrs)
 	if err != nil {
 		return err
 	}
@@ -86,7 +88,7 @@ func (o *Operation) checkEmpty(
 	if has || wasPrimary {
 		return nil
 	}
-	others, err := o.otherNodes(ctx, permanent)
+	others, err := o.otherNodes(ctx, nodeAttrs)
 	if err != nil {
 		return err
 	}
@@ -101,13 +103,13 @@ func (o *Operation) checkEmpty(
 	return nil
 }
 
-func (o *Operation) otherNodes(ctx context.Context, permanent map[string]map[string]string) (v otherNodes, err error) {
+func (o *Operation) otherNodes(ctx context.Context, nodeAttrs attrs.NodeAttrs) (v otherNodes, err error) {
 	active, err := o.attrs.Active(ctx)
-	for _, node := range slices.Sorted(maps.Keys(permanent)) {
+	for _, node := range slices.Sorted(maps.Keys(nodeAttrs)) {
 		if node == o.op.Node {
 			continue
 		}
-		if permanent[node][o.attrs.TablesAttr()] == "true" {
+		if nodeAttrs[node][o.attrs.TablesAttr()] == "true" {
 			v.withTables = append(v.withTables, node)
 		}
 		if slices.Contains(active, node) {

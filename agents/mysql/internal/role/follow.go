@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dbserver"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
@@ -23,7 +24,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err := o.seeder.Accept(); err != nil { // keep a newly installed copy for good: undoing it later would lose acknowledged writes
 		return err
 	}
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +41,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	attached := now.Source == o.peers.Address(node, permanent) // it is already pointed at the current primary
+	attached := now.Source == o.peers.Address(node, nodeAttrs) // it is already pointed at the current primary
 	if attached && !needsSetup(now) {
 		o.files.noteFollowing(last)
 		return o.turnToTLS(ctx, c, now)
@@ -52,7 +53,7 @@ func (o *Operation) follow(ctx context.Context) error {
 	if !slices.Contains(active, node) {
 		return fmt.Errorf("the last primary, %s, is not running", node)
 	}
-	primary, err := o.peers.Ask(ctx, node, permanent)
+	primary, err := o.peers.Ask(ctx, node, nodeAttrs)
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, o.peers.LinkAdvice(ctx, c))
 	}
@@ -60,7 +61,7 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	if _, joined := notes[o.op.Node]; !joined {
-		if err := o.checkTableNames(ctx, c, node, permanent); err != nil {
+		if err := o.checkTableNames(ctx, c, node, nodeAttrs); err != nil {
 			return err
 		}
 	}
@@ -75,7 +76,7 @@ func (o *Operation) follow(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := o.replicateFrom(ctx, notes[o.op.Node], primary, permanent); err != nil {
+	if err := o.replicateFrom(ctx, notes[o.op.Node], primary, nodeAttrs); err != nil {
 		return err
 	}
 	o.files.noteFollowing(last)
@@ -96,7 +97,7 @@ func needsSetup(now session.Replication) bool {
 
 // replicateFrom makes this instance, whose note is own, a replica of from. It fails if their histories have diverged.
 func (o *Operation) replicateFrom(
-	ctx context.Context, own lineage.Note, from lineage.Instance, permanent map[string]map[string]string,
+	ctx context.Context, own lineage.Note, from lineage.Instance, nodeAttrs attrs.NodeAttrs,
 ) error {
 	self, err := o.peers.Ask(ctx, o.op.Node, nil)
 	if err != nil {
@@ -108,8 +109,8 @@ func (o *Operation) replicateFrom(
 	c := o.server.Connect()
 	defer c.Close()
 	if self.Term == 0 { // the server is new to the clone
-		p := o.peers.Connect(o.peers.Address(from.Node, permanent))
-		err := o.checkOrigin(ctx, c, p, self, from.Node, permanent)
+		p := o.peers.Connect(o.peers.Address(from.Node, nodeAttrs))
+		err := o.checkOrigin(ctx, c, p, self, from.Node, nodeAttrs)
 		p.Close()
 		if err != nil {
 			return err
@@ -121,11 +122,11 @@ func (o *Operation) replicateFrom(
 			return err
 		}
 	}
-	host, port, err := net.SplitHostPort(o.peers.Address(from.Node, permanent))
+	host, port, err := net.SplitHostPort(o.peers.Address(from.Node, nodeAttrs))
 	if err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
 	}
-	offersTLS, err := o.peers.OffersTLS(ctx, o.peers.Address(from.Node, permanent))
+	offersTLS, err := o.peers.OffersTLS(ctx, o.peers.Address(from.Node, nodeAttrs))
 	if err != nil {
 		return err
 	}

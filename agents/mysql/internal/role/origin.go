@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/optionfile"
@@ -23,13 +24,13 @@ const digestTimeout = 10 * time.Second
 
 // recordOrigin fills OriginTable at the first promotion. It must run before anything else is written.
 func (o *Operation) recordOrigin(
-	ctx context.Context, c *session.Session, self lineage.Instance, permanent map[string]map[string]string,
+	ctx context.Context, c *session.Session, self lineage.Instance, nodeAttrs attrs.NodeAttrs,
 ) error {
 	has, err := o.server.HasTables(ctx, c)
 	if err != nil {
 		return err
 	}
-	others, err := o.otherNodes(ctx, permanent)
+	others, err := o.otherNodes(ctx, nodeAttrs)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (o *Operation) recordOrigin(
 // checkOrigin refuses a new server (session c), unless replication will make it equal to the primary (session p).
 func (o *Operation) checkOrigin(
 	ctx context.Context, c, p *session.Session, self lineage.Instance, primary string,
-	permanent map[string]map[string]string,
+	nodeAttrs attrs.NodeAttrs,
 ) error {
 	ask, cancel := context.WithTimeout(ctx, timing.QueryTimeout)
 	defer cancel()
@@ -54,7 +55,7 @@ func (o *Operation) checkOrigin(
 		return err
 	}
 	// A primary that Systole 1.1.0 or earlier has set up may have neither the row nor the attribute. Then an empty replica is accepted.
-	mayHaveOlderData := o.cfg.Daemon != nil && permanent[primary][o.attrs.TablesAttr()] == "true"
+	mayHaveOlderData := o.cfg.Daemon != nil && nodeAttrs[primary][o.attrs.TablesAttr()] == "true"
 	var digest string
 	if len(origin) > 0 {
 		mayHaveOlderData, digest = optionfile.IsOn(origin[0]["had_tables"]), origin[0]["digest"]

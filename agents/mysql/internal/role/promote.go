@@ -99,7 +99,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	}
 	c := o.server.Connect()
 	defer c.Close()
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -111,26 +111,26 @@ func (o *Operation) promote(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := o.server.AddFlaw(self.Filter); err != nil {
+	if err := o.server.AddFlaw(self.Flaw); err != nil {
 		return err
 	}
-	self.Received, self.Filter = gtid.Position{}, o.server.Flaw() // the relay log is applied or lost by now
+	self.Received, self.Flaw = gtid.Position{}, o.server.Flaw() // the relay log is applied or lost by now
 	peers, err := o.attrs.RemainingPeers(ctx)
 	if err != nil {
 		return err
 	}
-	instances := o.gatherInstances(ctx, self, peers, notes, permanent)
+	instances := o.gatherInstances(ctx, self, peers, notes, nodeAttrs)
 	v, err := lineage.Judge(lineage.Facts{Self: o.op.Node, Instances: instances,
 		Notes: o.verifiedNotes(ctx, instances, notes), Accept: o.cfg.AcceptDataLoss})
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnproven, err)
 	}
-	if err := o.checkEmpty(ctx, c, self, notes, permanent); err != nil {
+	if err := o.checkEmpty(ctx, c, self, notes, nodeAttrs); err != nil {
 		return fmt.Errorf("%w: %w", errLater, err)
 	}
 	if v.Source != o.op.Node { // another instance has more transactions: fetch them first
 		i := slices.IndexFunc(instances, func(i lineage.Instance) bool { return i.Node == v.Source })
-		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], permanent); err != nil {
+		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], nodeAttrs); err != nil {
 			return fmt.Errorf("%w: %s has more transactions than this instance, and fetching the missing transactions failed: %w", errUnproven, v.Source, err)
 		}
 		if done, err := c.AwaitPosition(ctx, v.Target, timing.Remaining(ctx)/3); !done {
@@ -146,7 +146,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	} else {
 		o.log.Info("promoted", "reason", v.Proof, "term", v.Term)
 	}
-	if err := o.clearFlaw(ctx, permanent); err != nil {
+	if err := o.clearFlaw(ctx, nodeAttrs); err != nil {
 		return err
 	}
 	if err := o.seeder.Accept(); err != nil {
@@ -155,7 +155,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err := o.seeder.Discard(); err != nil {
 		o.log.Warn("cannot remove a copy of the former primary's data", "err", err)
 	}
-	return o.becomePrimary(ctx, c, v, permanent)
+	return o.becomePrimary(ctx, c, v, nodeAttrs)
 }
 
 // isPromoted reports whether an instance's own note calls it the primary of the term that its data has.
@@ -167,7 +167,8 @@ func isPromoted(self lineage.Instance, notes map[string]lineage.Note) bool {
 // gatherInstances returns self and those of the pending nodes' instances that answer. It waits for the others only
 // while the promotion cannot be proven safe without them.
 func (o *Operation) gatherInstances(
-	ctx context.Context, self lineage.Instance, pending []string, notes map[string]lineage.Note, permanent map[string]map[string]string,
+	ctx context.Context, self lineage.Instance, pending []string,
+	notes map[string]lineage.Note, nodeAttrs attrs.NodeAttrs,
 ) []lineage.Instance {
 	_, _, known := lineage.Latest(notes)
 	timeout := timing.Remaining(ctx) / 3
@@ -178,7 +179,7 @@ func (o *Operation) gatherInstances(
 	defer cancel()
 	all := []lineage.Instance{self}
 	for within := timing.ShortWait; ; within = timing.QueryTimeout { // ask briefly first, then retry those that have not answered
-		for _, i := range o.peers.AskAll(ctx, pending, permanent, within) {
+		for _, i := range o.peers.AskAll(ctx, pending, nodeAttrs, within) {
 			all = append(all, i)
 			pending = slices.DeleteFunc(pending, func(node string) bool { return node == i.Node })
 		}
@@ -196,14 +197,14 @@ func (o *Operation) gatherInstances(
 // stillRefused checks whether an earlier refusal to promote, which has left ScoreNever, still holds. It returns the reason or
 // nil.
 func (o *Operation) stillRefused(
-	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, permanent map[string]map[string]string,
+	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, nodeAttrs attrs.NodeAttrs,
 ) error {
 	attributes, _ := o.attrs.Transient(ctx) // on error, the next promotion checks again
 	if attributes[o.op.Node][o.attrs.ScoreAttr()] != strconv.Itoa(attrs.ScoreNever) {
 		return nil
 	}
 	peers, _ := o.attrs.ActivePeers(ctx)
-	instances := append(o.peers.AskAll(ctx, peers, permanent, 2*timing.ShortWait), self)
+	instances := append(o.peers.AskAll(ctx, peers, nodeAttrs, 2*timing.ShortWait), self)
 	if _, err := lineage.Judge(lineage.Facts{Self: self.Node, Instances: instances, Notes: notes,
 		Accept: o.cfg.AcceptDataLoss}); err != nil {
 		return ocferr.NeedsAdminf("%w: %w", errUnproven, err)
@@ -215,7 +216,7 @@ func (o *Operation) stillRefused(
 // after the first step leaves a harmless row on this node alone. If the note came first, a crash would leave a recorded primary
 // whose row no server has, and no other instance could be promoted.
 func (o *Operation) becomePrimary(
-	ctx context.Context, c *session.Session, v lineage.Verdict, permanent map[string]map[string]string,
+	ctx context.Context, c *session.Session, v lineage.Verdict, nodeAttrs attrs.NodeAttrs,
 ) error {
 	if err := c.StopApplying(ctx); err != nil {
 		return err
@@ -228,7 +229,7 @@ func (o *Operation) becomePrimary(
 		return err
 	}
 	if len(self.History) == 0 {
-		if err := o.recordOrigin(ctx, c, self, permanent); err != nil {
+		if err := o.recordOrigin(ctx, c, self, nodeAttrs); err != nil {
 			return err
 		}
 		if err := c.Exec(ctx,
@@ -265,9 +266,9 @@ func (o *Operation) becomePrimary(
 }
 
 // clearFlaw removes the flaw mark. After a promotion by accept_data_loss, this instance's data is the reference.
-func (o *Operation) clearFlaw(ctx context.Context, permanent map[string]map[string]string) error {
+func (o *Operation) clearFlaw(ctx context.Context, nodeAttrs attrs.NodeAttrs) error {
 	if err := o.server.SetFlaw(""); err != nil {
 		return err
 	}
-	return o.attrs.WriteFlawed(ctx, false, permanent)
+	return o.attrs.WriteFlawed(ctx, false, nodeAttrs)
 }

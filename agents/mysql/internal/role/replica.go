@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
@@ -35,7 +36,7 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if d, diverged := errors.AsType[lineage.DivergedError](notFollowing); diverged {
 		return o.cannotRejoin(ctx, d, d.Primary)
 	}
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return clusterFault(err)
 	}
@@ -61,16 +62,16 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if f.self, err = o.peers.AskSelf(ctx, c); err != nil {
 		return err
 	}
-	publishErr := o.attrs.WriteFlawed(ctx, f.self.Filter != "", permanent)
+	publishErr := o.attrs.WriteFlawed(ctx, f.self.Flaw != "", nodeAttrs)
 	set, err := c.Variables(ctx)
 	if err != nil {
 		return err
 	}
-	f.unfit = cmp.Or(o.explainFlaw(f.self.Filter), set.Check(c.Dialect, optionfile.Always))
+	f.unfit = cmp.Or(o.explainFlaw(f.self.Flaw), set.Check(c.Dialect, optionfile.Always))
 	if !f.hasPrimary && f.backlog == nil {
-		f.refused = o.stillRefused(ctx, f.self, notes, permanent)
+		f.refused = o.stillRefused(ctx, f.self, notes, nodeAttrs)
 	}
-	f.empty = o.checkEmpty(ctx, c, f.self, notes, permanent)
+	f.empty = o.checkEmpty(ctx, c, f.self, notes, nodeAttrs)
 
 	v := f.judge(o.cfg)
 	if errors.Is(v.fault, errNoLink) {
@@ -84,9 +85,9 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 		return fmt.Errorf("%s is %s seconds behind the primary, which is more than max_slave_lag allows", o.attrs.String(), f.now.Lag)
 	case !f.hasPrimary: // there is no membership to update
 	case f.unfit != nil:
-		err = o.withdraw(ctx, c, notes, f.self.Filter != "")
+		err = o.withdraw(ctx, c, notes, f.self.Flaw != "")
 	default:
-		err = o.updateMembership(ctx, c, f.now, notes, permanent)
+		err = o.updateMembership(ctx, c, f.now, notes, nodeAttrs)
 		if err == nil && o.cfg.SemiSync && !lineage.Relies(last, o.op.Node, notes) {
 			err = o.checkMembership(ctx)
 		}
@@ -152,14 +153,15 @@ func lagText(lag string) string { return cmp.Or(lag, "unknown") }
 
 // updateMembership does what the primary's record asks of this replica.
 func (o *Operation) updateMembership(
-	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, permanent map[string]map[string]string,
+	ctx context.Context, c *session.Session, now session.Replication,
+	notes map[string]lineage.Note, nodeAttrs attrs.NodeAttrs,
 ) error {
 	node, primary, _ := lineage.Latest(notes)
 	m, _ := primary.Member(o.op.Node)
 	own := lineage.Note{Role: lineage.RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
 	switch lineage.ReplicaDuty(o.op.Node, primary, notes[o.op.Node]) {
 	case lineage.DutyConfirm:
-		if !now.Connected || !now.Applying || !o.peers.KeepsUp(ctx, c, o.peers.Address(node, permanent)) {
+		if !now.Connected || !now.Applying || !o.peers.KeepsUp(ctx, c, o.peers.Address(node, nodeAttrs)) {
 			return nil // commits would wait for it
 		}
 		own.State = lineage.StateAcking // this must be recorded before the replica confirms anything
@@ -179,7 +181,7 @@ func (o *Operation) updateMembership(
 			return err
 		}
 		own.State = lineage.StateIn
-		return o.catchUp(ctx, c, o.peers.Address(node, permanent), own)
+		return o.catchUp(ctx, c, o.peers.Address(node, nodeAttrs), own)
 	case lineage.DutyResign:
 		if err := o.setConfirming(ctx, c, false); err != nil {
 			return err

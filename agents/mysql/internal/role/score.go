@@ -15,11 +15,11 @@ func (o *Operation) updateScore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err
 	}
-	switch err := o.checkEmpty(ctx, c, self, notes, permanent); {
+	switch err := o.checkEmpty(ctx, c, self, notes, nodeAttrs); {
 	case isEmpty(err):
 		return o.attrs.SetScore(ctx, attrs.ScoreNever)
 	case err != nil:
@@ -35,7 +35,7 @@ func scoreOf(self lineage.Instance, notes map[string]lineage.Note) int {
 	switch {
 	case !self.ReadOnly:
 		return attrs.ScorePrimary
-	case self.Filter != "", known && !lineage.DescendsFrom(self, last):
+	case self.Flaw != "", known && !lineage.DescendsFrom(self, last):
 		return 1 // the lowest score: it can be promoted only with accept_data_loss
 	case own.Role == lineage.RoleReplica && own.State == lineage.StateIn && last.Is(own.Term, own.Nonce):
 		return attrs.ScoreIn // it has every write that the last primary acknowledged

@@ -210,14 +210,14 @@ func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
 	if st.Phase != phaseWaiting || !o.supervised(ctx) || o.server.IsRunning() {
 		return nil
 	}
-	notes, permanent, _ := o.attrs.Notes(ctx) // the launch reports what fails here
+	notes, nodeAttrs, _ := o.attrs.Notes(ctx) // the launch reports what fails here
 	node, last, known := lineage.Latest(notes)
 	crashed := node == o.op.Node && last.Role == lineage.RolePrimary
 	switch {
 	case known && o.server.DiskFull():
 		return ocferr.NeedsAdminf("the server starts as soon as there is room")
 	case crashed && time.Since(st.Since) < crashedPrimaryDelay && o.server.LearnDialect(ctx) == nil &&
-		o.peers.AnotherIsReady(ctx, notes, permanent):
+		o.peers.AnotherIsReady(ctx, notes, nodeAttrs):
 		return errors.New("the server starts as soon as a replica has taken over")
 	}
 	return nil
@@ -241,9 +241,9 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
 	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
 	for pause := detachAfter; retry.Sleep(ctx, pause); pause = timing.ShortWait {
-		notes, permanent, _ := o.attrs.Notes(ctx)
+		notes, nodeAttrs, _ := o.attrs.Notes(ctx)
 		_, _, hadPrimary := lineage.Latest(notes)
-		if hadPrimary && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, permanent)) {
+		if hadPrimary && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, nodeAttrs)) {
 			return true
 		}
 	}

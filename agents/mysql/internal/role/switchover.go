@@ -19,7 +19,7 @@ const switchLag = time.Second
 
 // CheckSwitchover returns why a planned promotion of this replica would fail, or keep clients waiting.
 func (o *Operation) CheckSwitchover(ctx context.Context) (err error) {
-	notes, permanent, err := o.attrs.Notes(ctx)
+	notes, nodeAttrs, err := o.attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
 	if !hasPrimary(o.op.Node, notes) { // there is nothing to interrupt
 		return err
@@ -48,10 +48,10 @@ func (o *Operation) CheckSwitchover(ctx context.Context) (err error) {
 	if !now.Fetching || !now.Applying {
 		return errors.New(`its replication has stopped; see "crm health"`)
 	}
-	if _, err := o.peers.PositionAt(ctx, o.peers.Address(o.op.Node, permanent)); err != nil {
+	if _, err := o.peers.PositionAt(ctx, o.peers.Address(o.op.Node, nodeAttrs)); err != nil {
 		return fmt.Errorf("the other servers could not log in to replicate from it (%w); check its bind-address, or wait for a new password to take effect", err)
 	}
-	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, permanent))
+	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, nodeAttrs))
 	switch {
 	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err):
 		target = now.Received // it has every acknowledged write, so tolerate a failing primary, which may be the reason to switch

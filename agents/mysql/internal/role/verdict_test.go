@@ -11,7 +11,7 @@ import (
 
 func TestPromotionScore(t *testing.T) {
 	current, flawed, writable := instanceOf(2, "x", "a"), instanceOf(2, "x", "a"), instanceOf(2, "x", "b")
-	flawed.Filter, writable.ReadOnly = "replicate-do-db", false
+	flawed.Flaw, writable.ReadOnly = "replicate-do-db", false
 	const onlyWithLoss = 1
 	for _, c := range []struct {
 		name string

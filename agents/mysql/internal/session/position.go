@@ -50,7 +50,7 @@ func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, 
 		i.Term, i.Nonce = i.History[n-1].Term, i.History[n-1].Nonce
 	}
 	r, err := c.Replication(ctx)
-	i.Filter = r.Filter
+	i.Flaw = r.Filter
 	if err == nil && r.KeepsBacklog {
 		i.Received = r.Received
 	}
