@@ -47,7 +47,7 @@ func (c Config) Define(ctx context.Context, name string) (Definition, error) {
 	d := st.launch.unshared(ctx).definition()
 	d.Unit, d.File, d.Changed = st.ID, st.fragment, st.activation.since
 	d.Settings = append(d.Settings, absolute(append([]string{st.fragment}, st.DropIns...))...)
-	if script := st.initScript(); script != "" && !anyShared(ctx, script) {
+	if script := st.initScript(); script != "" && !anyOnSharedStorage(ctx, script) {
 		text, _ := os.ReadFile(script) // the validation reports a missing program
 		d.Script = script
 		d.Settings = slices.Concat(d.Settings, []string{script}, scriptSettings(script, text))
@@ -126,13 +126,13 @@ func WithShared(ctx context.Context, shared func(path string) bool) context.Cont
 	return context.WithValue(ctx, sharedKey{}, shared)
 }
 
-func anyShared(ctx context.Context, paths ...string) bool {
+func anyOnSharedStorage(ctx context.Context, paths ...string) bool {
 	shared, ok := ctx.Value(sharedKey{}).(func(string) bool)
 	return ok && slices.ContainsFunc(absolute(paths), shared)
 }
 
 // unshared returns a copy of l without the environment files that are on shared storage.
 func (l launch) unshared(ctx context.Context) launch {
-	l.environmentFiles = slices.DeleteFunc(slices.Clone(l.environmentFiles), func(f environmentFile) bool { return anyShared(ctx, f.path) })
+	l.environmentFiles = slices.DeleteFunc(slices.Clone(l.environmentFiles), func(f environmentFile) bool { return anyOnSharedStorage(ctx, f.path) })
 	return l
 }

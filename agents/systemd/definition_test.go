@@ -37,7 +37,7 @@ func TestSharedFilesAreNoBlocker(t *testing.T) {
 		"/srv/env":   {main: []commandLine{{path: nginx}}, environmentFiles: []environmentFile{{path: "/srv/env/app"}}},
 	} {
 		shared := WithShared(t.Context(), func(path string) bool { return strings.HasPrefix(path, dir) })
-		if with, without := l.blocker(shared, false), l.blocker(t.Context(), false); with != nil || without == nil {
+		if with, without := l.checkProgramsAndConfig(shared, false), l.checkProgramsAndConfig(t.Context(), false); with != nil || without == nil {
 			t.Errorf("%s: got %v if it is shared, and %v if not", dir, with, without)
 		}
 	}

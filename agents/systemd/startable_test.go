@@ -35,7 +35,7 @@ func TestBlockerOfAStart(t *testing.T) {
 			environment: []string{"CONFIG=/etc/cfg"}, environmentFiles: []environmentFile{{path: dir + "/default"}},
 		}
 		row.change(&l)
-		if got := fmt.Sprint(l.blocker(t.Context(), false)); !strings.Contains(got, row.want) {
+		if got := fmt.Sprint(l.checkProgramsAndConfig(t.Context(), false)); !strings.Contains(got, row.want) {
 			t.Errorf("row %d: got %s, want %s", i, got, row.want)
 		}
 	}
