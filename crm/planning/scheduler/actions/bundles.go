@@ -23,7 +23,7 @@ func (p *planner) bundle(r *status.Resource) {
 	}
 	p.milestones(r, containers, start, stop)
 	if m := r.Bundle.Member; m != status.NoRes {
-		p.resource(&p.s.Resources[m])
+		p.addResourceSteps(&p.s.Resources[m])
 		for _, v := range [...]verb{start, stop} {
 			p.relate(p.findAny(r.Index, v), p.findAny(m, v), secondWaits)
 			e := secondWaits | forcesSecondAlways

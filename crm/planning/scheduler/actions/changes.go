@@ -142,9 +142,9 @@ func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, inter
 	return x
 }
 
-// reload schedules reload-agent for resources with changed parameters, followed by their recurring operations. It skips a
+// addReloads schedules reload-agent for resources with changed parameters, followed by their recurring operations. It skips a
 // resource that stops or is demoted anyway, and so must run after solve.
-func (p *planner) reload() {
+func (p *planner) addReloads() {
 	for _, x := range p.reloads {
 		s := &p.steps[x]
 		startStep := p.find(s.res, start, s.node)

@@ -6,9 +6,9 @@ import (
 	"systole/crm/planning/status"
 )
 
-// colocations relates the steps of mandatory colocations. A dependent cannot start or be promoted if its primary cannot,
+// orderColocated relates the steps of mandatory colocations. A dependent cannot start or be promoted if its primary cannot,
 // and with a score of -INFINITY each resource waits for the other to leave.
-func (p *planner) colocations() {
+func (p *planner) orderColocated() {
 	for i := range p.in.Bonds {
 		b := &p.in.Bonds[i]
 		if b.Implied {

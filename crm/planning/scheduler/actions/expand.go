@@ -232,7 +232,7 @@ func (p *planner) nodeFor(r status.ResID, v verb) status.NodeID {
 // or promotion that does not exist is created as an impossible step.
 func (p *planner) lastSteps(a side, createMissing bool) []stepID {
 	if p.s.Resources[a.res].Kind != model.Primitive {
-		if t, ok := p.rounds[a]; ok {
+		if t, ok := p.rounds[notifyKey{a.res, a.verb}]; ok {
 			return []stepID{t.postDone}
 		}
 		if p.isNotifyingBundle(&p.s.Resources[a.res]) {

@@ -6,8 +6,8 @@ import (
 	"systole/crm/planning/status"
 )
 
-// history creates the steps that the status asks for because of past operations (Status.Wants), and the fencings for tickets.
-func (p *planner) history() {
+// addStepsFromHistory creates the steps that the status asks for because of past operations (Status.Wants), and the fencings for tickets.
+func (p *planner) addStepsFromHistory() {
 	for _, w := range p.s.Wants {
 		switch w.Kind {
 		case status.WantStop:

@@ -17,14 +17,14 @@ type move struct {
 	migrateTo, migrateFrom stepID        // migrate_to and migrate_from; noStep for a half that is already done
 }
 
-// resource creates the steps of a resource: first those of its members, then its own milestones.
-func (p *planner) resource(r *status.Resource) {
+// addResourceSteps creates the steps of a resource: first those of its members, then its own milestones.
+func (p *planner) addResourceSteps(r *status.Resource) {
 	if r.Kind == model.Bundle {
 		p.bundle(r)
 		return
 	}
 	for _, c := range p.children(r) {
-		p.resource(&p.s.Resources[c])
+		p.addResourceSteps(&p.s.Resources[c])
 	}
 	switch r.Kind {
 	case model.Primitive:

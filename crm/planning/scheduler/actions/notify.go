@@ -11,6 +11,12 @@ import (
 // notifyOrder is the order of the notification rounds. Each round completes before the next begins.
 var notifyOrder = [...]verb{demote, stop, start, promote}
 
+// notifyKey names the notifications of one clone for one verb.
+type notifyKey struct {
+	clone status.ResID
+	verb  verb
+}
+
 // round holds the four milestones of a clone's notifications for one verb (notify=true). The actions themselves come
 // between preDone and post. Each "done" milestone is reached when all instances have been notified.
 type round struct{ pre, preDone, post, postDone stepID }
@@ -37,14 +43,14 @@ func (p *planner) addRounds(r *status.Resource, verbs ...verb) {
 		p.relate(begin, t.preDone, countedBySecond)
 		p.relate(end, t.post, countedBySecond)
 		p.relate(end, t.postDone, countedBySecond)
-		p.rounds[side{r.Index, v, noStep}] = t
+		p.rounds[notifyKey{r.Index, v}] = t
 	}
 }
 
 func (p *planner) orderRounds(r *status.Resource) {
 	var before []stepID
 	for _, v := range notifyOrder {
-		if t, ok := p.rounds[side{r.Index, v, noStep}]; ok {
+		if t, ok := p.rounds[notifyKey{r.Index, v}]; ok {
 			p.relateAll(before, []stepID{t.pre}, secondWaits)
 			before = append(before, t.postDone)
 		}
@@ -56,7 +62,7 @@ func (p *planner) orderRounds(r *status.Resource) {
 // promotion go only to the new nodes.
 func (p *planner) notifyInstances(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
-		t, ok := p.rounds[side{r.Index, v, noStep}]
+		t, ok := p.rounds[notifyKey{r.Index, v}]
 		if !ok || v != stop && !slices.ContainsFunc(p.primitiveSteps(side{r.Index, v, noStep}), p.willRun) {
 			continue
 		}
@@ -99,7 +105,7 @@ func (p *planner) notifyOfFencing() {
 			switch r, c := &p.s.Resources[i], p.cloneOf(i); {
 			case !p.willStop(i, n):
 			case c != nil && c.Notify:
-				p.notifyOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, noStep}])
+				p.notifyOfLoss(r, fencing, p.primitives(c), p.rounds[notifyKey{c.Index, stop}])
 			case c == nil && r.Notify: // such as the container of a bundle with notify=true, which has no siblings
 				p.notifyOfLoss(r, fencing, nil, round{})
 			}

@@ -1,5 +1,6 @@
-// Package actions plans the actions that take a cluster from its current state to a placement, and their order. It creates
-// candidate actions (steps), links them by dependencies (relations), and solves which steps are needed and which are impossible.
+// Package actions plans the actions that take a cluster from its current state to a placement, and their order. It
+// creates candidate actions (steps), links them by dependencies (relations), and solves which steps are needed and
+// which are impossible.
 package actions
 
 import (
@@ -55,7 +56,8 @@ type Change struct {
 	From, To string
 	// FenceAction is reboot, off or on; "" for a resource.
 	FenceAction string
-	// Unplaced is true if the only reason is that the resource has no node. With names the colocated resource that blocks it.
+	// Unplaced is true if the only reason is that the resource has no node.
+	// With names the colocated resource that blocks it.
 	Unplaced bool
 	With     string
 }
@@ -91,19 +93,22 @@ type planner struct {
 	nodePlans []nodePlan // by node
 	// fenced and leaving are the fencings and shutdowns that will happen.
 	fenced, leaving []stepID
-	reloads         []stepID                           // candidates for reload-agent, decided after solve
-	unfences        []stepID                           // by node: its unfencing step
-	loadStopped     []stepID                           // by node: its load_stopped step; nil if utilization does not count
-	lists           map[status.ResID]map[string]string // by clone: the cached result of notifyLists
-	rounds          map[side]round                     // by clone and verb: the milestones of the notifications
-	orders          []order
+	reloads         []stepID // candidates for reload-agent, decided after solve
+	unfences        []stepID // by node: its unfencing step
+	loadStopped     []stepID // by node: its load_stopped step; nil if utilization does not count
+	orders          []order  // the order constraints
+
+	// These are for the notifications of clones with notify=true.
+	lists  map[status.ResID]map[string]string // by clone: the cached result of notifyLists
+	rounds map[notifyKey]round                // the milestones before and after the clone's actions
 }
 
-// freeze marks as unmanaged, in a copy of the status, the primitives that the placement has left alone: those that a lost
-// ticket freezes, and all of them while fencing is enabled without a device.
+// freeze marks as unmanaged, in a copy of the status, the primitives that the placement has left alone: those that a
+// lost ticket freezes, and all of them while fencing is enabled without a device.
 func (in *Input) freeze() {
-	if !slices.ContainsFunc(in.Status.Resources, func(r status.Resource) bool { return in.Frozen[r.Index] || r.Managed != in.Managed(r.Index) }) {
-		return
+	needsChange := func(r status.Resource) bool { return in.Frozen[r.Index] || r.Managed != in.Managed(r.Index) }
+	if !slices.ContainsFunc(in.Status.Resources, needsChange) {
+		return // the usual case needs no copy
 	}
 	s := *in.Status
 	s.Resources = slices.Clone(s.Resources)
@@ -115,57 +120,69 @@ func (in *Input) freeze() {
 	in.Status = &s
 }
 
-// Make decides what is done, and in which order.
+// Make decides what is done, and in which order. Its four stages each use the results of those before. Within a stage
+// the order matters too, because steps get their action IDs in the order of their creation.
 func Make(in Input) *Result {
 	in.freeze()
 	p := newPlanner(in)
-	// Read the inputs: nodes to fence, operations that the history calls for, orders, and changed definitions.
+
+	// 1. Read the inputs: nodes to fence, operations that the history calls for, orders, and changed definitions.
 	p.decideFencing()
-	p.history()
+	p.addStepsFromHistory()
 	p.readOrders()
 	p.unplaceUnpaired()
 	p.addLoadStopped()
-	p.unfencing()
+	p.addUnfencing()
 	p.checkDefinitions()
-	p.probes()
+	p.addProbes()
 	p.forgetFailures()
 	p.fenceConnections()
-	// Create the steps of each resource.
+
+	// 2. Create the steps of each resource.
 	for _, r := range in.Order {
-		p.resource(&p.s.Resources[r])
+		p.addResourceSteps(&p.s.Resources[r])
 	}
 	p.fenceAndShutDown()
-	// Relate the steps to each other, and solve which are needed and which impossible.
-	p.each(p.orderAfterFencing)
-	p.each(p.orderAroundConnections)
+
+	// 3. Relate the steps to each other, and solve which are needed and which impossible.
+	p.eachResource(p.orderAfterFencing)
+	p.eachResource(p.orderAroundConnections)
 	p.notifyOfFencing()
-	p.each(p.orderGroup)
+	p.eachResource(p.orderGroup)
 	p.applyOrders()
-	p.colocations()
-	p.each(p.orderAfterContainer)
-	p.each(p.orderAfterUnfencing)
-	p.each(p.orderAfterProbes)
+	p.orderColocated()
+	p.eachResource(p.orderAfterContainer)
+	p.eachResource(p.orderAfterUnfencing)
+	p.eachResource(p.orderAfterProbes)
 	for _, r := range in.Order {
 		p.addMemberPlaceholders(&p.s.Resources[r])
 	}
-	p.each(p.addGroupPromotions)
+	p.eachResource(p.addGroupPromotions)
 	p.addHostPlaceholders()
 	p.solve()
-	// Add what depends on the solution.
-	p.reload()
+
+	// 4. Add what depends on the solution.
+	p.addReloads()
 	p.waitForProbes()
-	p.each(p.waitWithoutMilestone)
-	p.each(p.notifyInstances)
+	p.eachResource(p.waitWithoutMilestone)
+	p.eachResource(p.notifyInstances)
 	return p.write()
 }
 
 func newPlanner(in Input) *planner {
 	s := in.Status
-	p := &planner{in: in, s: s, ev: s.Evaluator(), node: slices.Clone(in.Node),
-		lists: map[status.ResID]map[string]string{}, rounds: map[side]round{},
-		stepsOf: make([][]stepID, len(s.Resources)), moves: make([]move, len(s.Resources)),
-		steps: make([]step, 0, 4*len(s.Resources)), relations: make([]relation, 0, 16*len(s.Resources)), // typical sizes
-		fences: slices.Repeat([]stepID{noStep}, len(s.Nodes)), unfences: slices.Repeat([]stepID{noStep}, len(s.Nodes))}
+	p := &planner{
+		in: in, s: s, ev: s.Evaluator(),
+		node:      slices.Clone(in.Node),
+		steps:     make([]step, 0, 4*len(s.Resources)),      // a typical size
+		relations: make([]relation, 0, 16*len(s.Resources)), // likewise
+		stepsOf:   make([][]stepID, len(s.Resources)),
+		moves:     make([]move, len(s.Resources)),
+		fences:    slices.Repeat([]stepID{noStep}, len(s.Nodes)),
+		unfences:  slices.Repeat([]stepID{noStep}, len(s.Nodes)),
+		lists:     map[status.ResID]map[string]string{},
+		rounds:    map[notifyKey]round{},
+	}
 	p.ev.BundleHost, p.ev.Memory = p.bundleHost, in.Memory
 	return p
 }
@@ -175,11 +192,12 @@ func (p *planner) bundleHost(r status.ResID) (string, bool) {
 	if c := p.s.Resources[r].Container; c != status.NoRes {
 		r = c
 	}
-	host := p.hostOf(r, false)
+	const preferCurrent = false // rules must see the planned node
+	host := p.hostOf(r, preferCurrent)
 	return host, host != ""
 }
 
-func (p *planner) each(f func(*status.Resource)) {
+func (p *planner) eachResource(f func(*status.Resource)) {
 	for i := range p.s.Resources {
 		f(&p.s.Resources[i])
 	}

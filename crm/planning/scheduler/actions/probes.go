@@ -9,8 +9,8 @@ import (
 
 // This file schedules probes, and keeps a resource from starting before they have shown where it already runs.
 
-// probes schedules a probe (a one-time monitor) of each resource on each node where its state is unknown.
-func (p *planner) probes() {
+// addProbes schedules a probe (a one-time monitor) of each resource on each node where its state is unknown.
+func (p *planner) addProbes() {
 	if !p.s.Options.Probes {
 		return
 	}

@@ -11,9 +11,9 @@ import (
 	"systole/crm/planning/transition"
 )
 
-// unfencing creates an unfencing step for every node if any resource requires it. Unfencing ("on") restores a node's access, for
+// addUnfencing creates an unfencing step for every node if any resource requires it. Unfencing ("on") restores a node's access, for
 // example to shared storage. It precedes the probes and starts of fence devices and of the resources that require it.
-func (p *planner) unfencing() {
+func (p *planner) addUnfencing() {
 	if slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.NeedsUnfencing }) {
 		for _, n := range p.s.NodesByName {
 			p.ensureUnfence(n)
