@@ -146,7 +146,7 @@ func (s *Source) readUpgraded() (*cib.CIB, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, _, err := cib.Present(c.Root())
+	root, _, err := cib.ConvertLegacy(c.Root())
 	if err != nil || root == c.Root() {
 		return c, err
 	}

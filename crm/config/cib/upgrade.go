@@ -52,9 +52,9 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	return next, Notes{u.notes, u.lost, u.programs}, nil
 }
 
-// Present converts a document that was read from a file to the current format, if it is from Heartbeat or Pacemaker 3, which only
+// ConvertLegacy converts a document that was read from a file to the current format, if it is from Heartbeat or Pacemaker 3, which only
 // [Upgrade] understands. It returns any other document unchanged.
-func Present(root *Element) (*Element, Notes, error) {
+func ConvertLegacy(root *Element) (*Element, Notes, error) {
 	if root.name != "cib" || root.Get("validate-with") != newerSchema && !IsHeartbeat(root) {
 		return root, Notes{}, nil
 	}

@@ -19,16 +19,22 @@ import (
 	"systole/crm/config/options"
 )
 
+// This file implements cibadmin, Pacemaker's tool that queries and changes the CIB (the cluster's configuration and
+// status) as XML. Existing scripts depend on its output and exit statuses, so those follow Pacemaker even where they
+// surprise: a malformed XPath or --xml-text exits with "no such object", and missing XML with "internal error".
+
 // admin holds the options of cibadmin, which [Cibadmin] describes.
 type admin struct {
-	scope, xpath      string
-	scopeLast         bool // --scope was given after --xpath
-	paths, noChildren bool
-	allowCreate       bool
-	force, local      bool
-	timeout           int
-	data              document
-	user, access      string
+	scope, xpath string
+	scopeLast    bool // --scope was given after --xpath
+	paths        bool // --node-path
+	noChildren   bool
+	allowCreate  bool
+	force, local bool
+	timeout      int      // in seconds
+	data         document // the XML from --xml-text, --xml-file or --xml-pipe
+	user         string
+	access       string // --show-access
 }
 
 // These lists of options are accepted by several commands.
@@ -42,18 +48,42 @@ var adminCommands = []cmdline.Command{
 		Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath",
 		Takes: "scope xpath node-path no-children show-access", ReadOnly: true,
 	},
-	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema", Refuses: inputAndTargetOptions},
+	{
+		Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema",
+		Refuses: inputAndTargetOptions,
+	},
 	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB", Refuses: inputAndTargetOptions},
 	{Name: "bump", Short: "B", Help: "increase the epoch by 1"},
-	{Name: "create", Short: "C", Help: "add an element that does not exist yet", Takes: inputAndTargetOptions + " allow-create"},
-	{Name: "modify", Short: "M", Help: "merge changes into an existing element", Takes: inputAndTargetOptions + " allow-create"},
+	{
+		Name: "create", Short: "C", Help: "add an element that does not exist yet",
+		Takes: inputAndTargetOptions + " allow-create",
+	},
+	{
+		Name: "modify", Short: "M", Help: "merge changes into an existing element",
+		Takes: inputAndTargetOptions + " allow-create",
+	},
 	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: xmlInputOptions, Refuses: "scope xpath"},
 	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: inputAndTargetOptions},
-	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: inputAndTargetOptions},
-	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: inputAndTargetOptions},
-	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", TakesArgs: true, ReadOnly: true},
-	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: xmlInputOptions, ReadOnly: true},
-	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: xmlInputOptions, ReadOnly: true},
+	{
+		Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes",
+		Takes: inputAndTargetOptions,
+	},
+	{
+		Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes",
+		Takes: inputAndTargetOptions,
+	},
+	{
+		Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema",
+		TakesArgs: true, ReadOnly: true,
+	},
+	{
+		Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document",
+		Takes: xmlInputOptions, ReadOnly: true,
+	},
+	{
+		Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document",
+		Takes: xmlInputOptions, ReadOnly: true,
+	},
 	{Name: "features", Short: "!", Help: "print the features of this build", ReadOnly: true},
 }
 
@@ -61,7 +91,8 @@ var adminCommands = []cmdline.Command{
 var Cibadmin = cmdline.Tool{
 	Name:  "cibadmin",
 	About: "query and change the CIB as XML",
-	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
+	Notes: "\nExamples:\n  cibadmin --query --scope resources\n" +
+		"  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
 	OnCIB:         true,
 	TextOnly:      true,
@@ -75,18 +106,22 @@ var Cibadmin = cmdline.Tool{
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
 		fs.IntVarP(&a.timeout, "timeout", "t", 30, "seconds to wait for an answer")
-		fs.StringVarP(&a.user, "user", "U", "", "run the request as this `user` (only root and hacluster may use this option)")
+		fs.StringVarP(&a.user, "user", "U", "",
+			"run the request as this `user` (only root and hacluster may use this option)")
 		fs.BoolP("sync-call", "s", false, "ignored; the command always waits for the answer")
 		fs.BoolVarP(&a.local, "local", "l", false, "query the local node, whose copy may be out of date")
-		fs.BoolVarP(&a.allowCreate, "allow-create", "c", false, "with --modify: create the element if it does not exist")
+		fs.BoolVarP(&a.allowCreate, "allow-create", "c", false,
+			"with --modify: create the element if it does not exist")
 		fs.BoolVarP(&a.noChildren, "no-children", "n", false, "print elements without their children")
 		fs.StringVarP(&a.data.text, "xml-text", "X", "", "the XML to use")
 		fs.StringVarP(&a.data.file, "xml-file", "x", "", "read the XML from this file")
 		fs.BoolVarP(&a.data.pipe, "xml-pipe", "p", false, "read the XML from standard input")
 		fs.StringVarP(&a.scope, "scope", "o", "", "section to work on: "+fmt.Sprint(cib.Sections()))
-		fs.StringVarP(&a.xpath, "xpath", "A", "", "act on the elements that match this XPath, instead of on a section")
+		fs.StringVarP(&a.xpath, "xpath", "A", "",
+			"act on the elements that match this XPath, instead of on a section")
 		fs.BoolVarP(&a.paths, "node-path", "e", false, "with --xpath: print the paths of the matches")
-		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark the parts that the user may read or write, using `text` or color")
+		fs.StringVarP(&a.access, "show-access", "S", "",
+			"with --query and --user: mark the parts that the user may read or write, using `text` or color")
 		fs.Lookup("show-access").NoOptDefVal = "auto"
 		fs.StringP("node", "N", "", "ignored; all nodes have the same CIB")
 		cmdline.Alias(fs, "host", "h", "node")
@@ -101,7 +136,12 @@ var Cibadmin = cmdline.Tool{
 		return func(r *cmdline.Call, args []string) error {
 			a.data.hasText = fs.Changed("xml-text")
 			fs.Visit(func(f *pflag.Flag) { // in the order of the command line
-				a.scopeLast = f.Name == "scope" || a.scopeLast && f.Name != "xpath"
+				switch f.Name {
+				case "scope":
+					a.scopeLast = true
+				case "xpath":
+					a.scopeLast = false
+				}
 			})
 			return a.run(r, args)
 		}
@@ -125,9 +165,11 @@ func (a *admin) run(r *cmdline.Call, args []string) error {
 		r.Ignore("--node-path, which applies only to --xpath")
 		a.paths = false
 	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
-		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; specify either the XPath or the XML, not both")
+		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; "+
+			"specify either the XPath or the XML, not both")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
-		return cmdline.PlainError(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
+		return cmdline.PlainError(exit.Unsafe,
+			"this command can have far-reaching effects: repeat it with --force to confirm")
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, time.Duration(max(a.timeout, 1))*time.Second)
 	defer cancel()
@@ -136,7 +178,8 @@ func (a *admin) run(r *cmdline.Call, args []string) error {
 	}
 	switch command {
 	case "features":
-		r.Printf("Pacemaker %s (Build: systole): agent-manpages cibsecrets corosync-ge-2 generated-manpages lha monotonic ncurses remote systemd\n", options.Version)
+		r.Printf("Pacemaker %s (Build: systole): agent-manpages cibsecrets corosync-ge-2 "+
+			"generated-manpages lha monotonic ncurses remote systemd\n", options.Version)
 		return nil
 	case "empty":
 		root := cib.Empty().Root().With("epoch", "1")
@@ -192,6 +235,7 @@ func (a *admin) trimmed(e *cib.Element) *cib.Element {
 	return e
 }
 
+// find prints the matches of --xpath.
 func (a *admin) find(src *source.Source, r *cmdline.Call, c *cib.CIB) error {
 	x, err := cib.CompileXPath(a.xpath)
 	if err != nil {
@@ -219,72 +263,91 @@ func (a *admin) find(src *source.Source, r *cmdline.Call, c *cib.CIB) error {
 	return nil
 }
 
-func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) error {
+// change carries out one of the commands that change the CIB.
+func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) (err error) {
 	src := source.Open(r.Getenv).As(a.user)
+	callFailed := func(err error) error { return a.callError(src, string(kind), err) }
 	if !knownScope(a.scope) {
-		return a.callError(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s", a.scope, strings.Join(cib.Sections(), ", ")))
+		return callFailed(exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s",
+			a.scope, strings.Join(cib.Sections(), ", ")))
 	}
 	if kind == cib.OpUpgrade {
 		_, _, notes, err := src.Upgrade(ctx, source.Change{Client: "cibadmin"})
 		printUpgradeNotes(r, notes)
 		if err != nil {
-			return a.callError(src, string(kind), err)
+			return callFailed(err)
 		}
 		return nil
 	}
 	if err := a.checkXPathInScope(ctx, src); err != nil {
-		return a.callError(src, string(kind), err)
+		return callFailed(err)
 	}
 	op := cib.Op{Kind: kind, Section: a.scope, XPath: a.xpath, AllowCreate: a.allowCreate}
 	if a.data.given() {
-		var data *cib.Element
-		text, err := a.data.read(r)
-		if err == nil && src.Live() { // the daemon would refuse it, so do not spend the memory to build it
-			if err := cib.CheckRequest(nil, string(text)); err != nil {
-				return a.callError(src, string(kind), err)
-			}
+		if op.Data, err = a.readXML(r, src, callFailed); err != nil {
+			return err
 		}
-		if err == nil {
-			data, err = cib.Parse(text)
-		}
-		switch {
-		case err != nil && a.data.hasText:
-			return a.callError(src, string(kind), exit.With(exit.NoSuch, err))
-		case err != nil:
-			return cmdline.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
-		}
-		if data.Name() == "cib" {
-			upgrade := cib.Present                   // converts only the formats of Heartbeat and Pacemaker 3
-			if a.scope != "" && cib.Outdated(data) { // one section will go into a CIB with another schema
-				upgrade = cib.Upgrade
-			}
-			var notes cib.Notes
-			if data, notes, err = upgrade(data); err != nil {
-				return a.callError(src, string(kind), err)
-			}
-			printUpgradeNotes(r, notes)
-		}
-		op.Data = data
 	}
-	needsData := slices.Contains([]cib.OpKind{cib.OpCreate, cib.OpModify, cib.OpReplace, cib.OpPatch}, kind) ||
-		(kind == cib.OpDelete || kind == cib.OpDeleteAll) && op.XPath == ""
-	if op.Data == nil && needsData {
-		return a.callError(src, string(kind), exit.Errorf(exit.Software, "no XML given: use -X, -x or -p"))
+	if op.Data == nil && needsXML(op) {
+		return callFailed(exit.Errorf(exit.Software, "no XML given: use -X, -x or -p")) // the status is Pacemaker's
 	}
 	output, err := write(ctx, src, op)
 	if exit.Of(err) == exit.Exists && op.Data != nil {
-		failed := cib.New("failed_update", "id", op.Data.ID(), "object_type", op.Data.Name(), "operation", "cib_"+string(kind), "reason", "File exists").Append(op.Data)
+		failed := cib.New("failed_update", "id", op.Data.ID(), "object_type", op.Data.Name(),
+			"operation", "cib_"+string(kind), "reason", "File exists").Append(op.Data)
 		printXML(r.Out, cib.New("failed").Append(failed))
 	}
 	if err != nil {
-		return a.callError(src, string(kind), err)
+		return callFailed(err)
 	}
 	r.Printf("%s", output)
 	return nil
 }
 
-// checkXPathInScope refuses "--xpath X --scope S" if X matches outside S. In Pacemaker the later option wins, but here the XPath
-// always does, so such a call would change more than its author expects.
+// readXML reads the XML for a change. If that is a whole CIB in another format, it converts it.
+func (a *admin) readXML(r *cmdline.Call, src *source.Source, callFailed func(error) error) (*cib.Element, error) {
+	var data *cib.Element
+	text, err := a.data.read(r)
+	if err == nil && src.Live() { // if the daemon would refuse it, do not spend the memory to build it
+		if err := cib.CheckRequest(nil, string(text)); err != nil {
+			return nil, callFailed(err)
+		}
+	}
+	if err == nil {
+		data, err = cib.Parse(text)
+	}
+	switch {
+	case err != nil && a.data.hasText:
+		return nil, callFailed(exit.With(exit.NoSuch, err)) // the status is Pacemaker's
+	case err != nil:
+		return nil, cmdline.PlainError(exit.Config, "%s cannot be read as XML: %v", a.data.name(), err)
+	case data.Name() != "cib":
+		return data, nil
+	}
+	convert := cib.ConvertLegacy             // only the formats of Heartbeat and Pacemaker 3
+	if a.scope != "" && cib.Outdated(data) { // one section will go into a CIB with another schema
+		convert = cib.Upgrade
+	}
+	data, notes, err := convert(data)
+	if err != nil {
+		return nil, callFailed(err)
+	}
+	printUpgradeNotes(r, notes)
+	return data, nil
+}
+
+func needsXML(op cib.Op) bool {
+	switch op.Kind {
+	case cib.OpCreate, cib.OpModify, cib.OpReplace, cib.OpPatch:
+		return true
+	case cib.OpDelete, cib.OpDeleteAll:
+		return op.XPath == ""
+	}
+	return false
+}
+
+// checkXPathInScope refuses "--xpath X --scope S" if X matches outside S. In Pacemaker the later option wins, but here
+// the XPath always does, so such a call would change more than its author expects.
 func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error {
 	if a.xpath == "" || !a.scopeLast || !slices.Contains(cib.Sections(), a.scope) {
 		return nil
@@ -301,18 +364,20 @@ func (a *admin) checkXPathInScope(ctx context.Context, src *source.Source) error
 	}
 	found, _ := cib.Select(c.Root(), a.xpath) // the operation itself reports a wrong XPath
 	if i := slices.IndexFunc(found, func(e *cib.Element) bool { return !inside[e] }); i >= 0 {
-		return exit.Errorf(exit.Usage, "the XPath matches a <%s> element outside the section %s, so nothing was done; narrow the XPath, or omit --scope", found[i].Name(), a.scope)
+		return exit.Errorf(exit.Usage, "the XPath matches a <%s> element outside the section %s, so nothing was done; "+
+			"narrow the XPath, or omit --scope", found[i].Name(), a.scope)
 	}
 	return nil
 }
 
-// write commits an operation. Operations are stored in the Raft log, so their meaning must never change between releases. Checks
-// and special cases are therefore handled here, in the client, before the operation is sent.
+// write commits an operation. Operations are stored in the Raft log, so their meaning must never change between
+// releases. Checks and special cases are therefore handled here, in the client, before the operation is sent.
 func write(ctx context.Context, src *source.Source, op cib.Op) (output string, err error) {
 	if op.Kind == cib.OpModify && op.XPath == "" && slices.Contains(cib.Sections(), op.Data.Name()) {
 		op.AllowCreate = true // a missing section counts as empty, so it can be modified
 	}
-	if op.Kind == cib.OpModify || op.Kind == cib.OpReplace && op.Data.ID() == "" {
+	replacesWithoutID := op.Kind == cib.OpReplace && op.Data.ID() == ""
+	if op.Kind == cib.OpModify || replacesWithoutID {
 		c, err := src.Read(ctx)
 		if err != nil {
 			return "", err

@@ -76,7 +76,7 @@ func toVerify(r *cmdline.Call, live bool, d document) (root *cib.Element, name s
 			printUpgradeNotes(r, cib.Notes{Lost: notes.Lost}) // an old schema is not worth a message
 		}
 	}
-	if root, _, err = cib.Present(root); err != nil {
+	if root, _, err = cib.ConvertLegacy(root); err != nil {
 		return nil, "", err
 	}
 	if root.Child("status") == nil { // crmsh and pcs verify a new configuration without a status section

@@ -193,7 +193,7 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 	if root.Name() != "cib" {
 		return nil, exit.Errorf(exit.NoInput, "cannot read the CIB from %s: the root element is %s, not cib", r.file, root.Name())
 	}
-	root, _, err = cib.Present(root)
+	root, _, err = cib.ConvertLegacy(root)
 	return root, err
 }
 
