@@ -13,7 +13,8 @@ import (
 	"systole/resources"
 )
 
-// This file lets the requests of a director finish that cannot hand its connections to a standby.
+// This file lets open requests finish before a virtual IP leaves a director (load balancer). That is needed only if the
+// director cannot hand its connection table to a standby, so that the move would break them.
 
 const (
 	// idleAfter is how long a connection must have been silent to count as idle.
@@ -23,14 +24,15 @@ const (
 	drainPoll     = 50 * time.Millisecond
 )
 
-// Drain prepares the planned stop of a virtual IP. Those of this machine's directors that cannot hand over hold back new
-// connections, and Drain waits for the connections in use. Call admit once the address has gone.
+// Drain prepares the planned stop of a virtual IP. Those of this machine's directors that cannot hand over hold back
+// new connections, and Drain waits for the connections in use. Call admit once the address has gone.
 func Drain(ctx context.Context, dir string, address netip.Addr) (admit func()) {
 	isPlanned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
 	ask := func(resource string, verb control.Verb) control.Status {
 		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
 		defer cancel()
-		st, _ := control.Ask(asking, control.Socket(dir, resource), control.Request{Do: verb, Address: address}) // empty on an error
+		request := control.Request{Do: verb, Address: address}
+		st, _ := control.Ask(asking, control.Socket(dir, resource), request) // empty on an error
 		return st
 	}
 	var holding []string
@@ -38,7 +40,7 @@ func Drain(ctx context.Context, dir string, address netip.Addr) (admit func()) {
 		if !isPlanned() {
 			break
 		}
-		// One that holds already does so for an entrance, which has let the requests finish.
+		// If a director already holds back connections, an entrance resource has told it to, and has drained it.
 		if st := ask(resource, control.Show); st.Role == control.Active && !canHandOver(st) && !st.Holding {
 			ask(resource, control.Hold)
 			holding = append(holding, resource)
@@ -54,9 +56,12 @@ func Drain(ctx context.Context, dir string, address netip.Addr) (admit func()) {
 	}
 }
 
-// canHandOver reports whether a director's connections can go on elsewhere. The translations of FULLNAT are not synchronised.
+// canHandOver reports whether a director's connections can go on elsewhere.
+// The translations of FULLNAT are not synchronised.
 func canHandOver(st control.Status) bool {
-	return len(st.Daemons) > 0 && !slices.ContainsFunc(st.Services, func(v director.Virtual) bool { return v.FullNAT != nil })
+	usesFullNAT := slices.ContainsFunc(st.Services, func(v director.Virtual) bool { return v.FullNAT != nil })
+	hasSyncDaemon := len(st.Daemons) > 0
+	return hasSyncDaemon && !usesFullNAT
 }
 
 // awaitIdle waits until no connection of an address is in use, and for idleAfter at most.
@@ -71,11 +76,13 @@ func awaitIdle(address netip.Addr, mayWait func() bool) {
 		return
 	}
 	isInUse := func(c table.Connection) bool {
+		// Each packet resets the connection's timer to the timeout.
 		silentFor := timeouts.TCP - c.Expires - time.Second // the kernel rounds down to seconds
 		return c.Virtual.Addr() == address && c.State == "ESTABLISHED" && silentFor < idleAfter
 	}
 	for end := time.Now().Add(idleAfter); time.Now().Before(end) && mayWait(); time.Sleep(drainPoll) {
-		if all, _ := kernel.Forwarded(); !slices.ContainsFunc(all, isInUse) { // without the table there is nothing to wait for
+		all, _ := kernel.Forwarded() // without the table there is nothing to wait for
+		if !slices.ContainsFunc(all, isInUse) {
 			return
 		}
 	}

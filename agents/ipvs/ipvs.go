@@ -14,6 +14,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
@@ -22,10 +24,10 @@ import (
 	"systole/resources"
 )
 
-// These are the promotion scores.
+// These are the promotion scores, by which the cluster chooses the active director among the instances of a clone.
 const (
 	scoreStandby  = 100
-	scorePromoted = 105 // or a standby on a node earlier in the alphabet would take over
+	scorePromoted = 105 // higher, because a tie would go to the node that is first in the alphabet
 )
 
 const (
@@ -45,7 +47,8 @@ type Config struct {
 	// Feed is the program, with arguments, that prints the cluster's weights
 	// (`crm lvs feed`), and FeedEnv its environment; nil: there is none.
 	Feed, FeedEnv []string
-	// Tell is the command that passes changes to the cluster's alerts (`crm lvs tell`). It gets FeedEnv, and may be nil.
+	// Tell is the command that passes changes to the cluster's alerts (`crm lvs tell`).
+	// It gets FeedEnv, and may be nil.
 	Tell []string
 }
 
@@ -63,15 +66,16 @@ type instance struct {
 	cfg   Config
 	op    resources.Op
 	name  string
-	dir   string
-	setup control.Setup
+	dir   string        // for its socket and files
+	setup control.Setup // its parameters, as the process gets them
 	// scoreDelay is how long the promotion score may wait.
 	scoreDelay time.Duration
 }
 
-// read parses the parameters. The instance has its name and directory even after an error.
-func (a *Agent) read(op resources.Op) (instance, error) {
-	i := instance{cfg: a.cfg, op: op, name: cmp.Or(op.Instance, op.Resource), dir: cmp.Or(a.cfg.Dir, control.DefaultDir)}
+// readInstance parses the parameters. The instance has its name and directory even after an error.
+func (a *Agent) readInstance(op resources.Op) (instance, error) {
+	i := instance{cfg: a.cfg, op: op, name: cmp.Or(op.Instance, op.Resource)}
+	i.dir = cmp.Or(a.cfg.Dir, control.DefaultDir)
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
 		return i, err
@@ -91,7 +95,8 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		return i, err
 	}
 	if i.setup.Services == "" && i.setup.File == "" && i.setup.Sync == nil {
-		return i, errors.New("the ipvs resource has neither virtual services nor connection synchronisation configured: set one of the parameters services, config or sync_interface")
+		return i, errors.New("the ipvs resource has neither virtual services nor connection synchronisation " +
+			"configured: set one of the parameters services, config or sync_interface")
 	}
 	return i, nil
 }
@@ -106,19 +111,20 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 	if d.Interface == "" {
 		return nil, nil
 	}
-	if len(d.Interface) > 15 {
+	if len(d.Interface) >= unix.IFNAMSIZ {
 		return nil, Metadata.Wrong("sync_interface", "%q is not a valid interface name", d.Interface)
 	}
 	if d.ID < 0 || d.ID > 255 {
 		return nil, Metadata.Wrong("sync_id", "%d is not between 0 and 255", d.ID)
 	}
-	if d.MaxLen < 0 || d.MaxLen > 65507 {
+	if d.MaxLen < 0 || d.MaxLen > 65507 { // the largest UDP payload; 0 means unset
 		return nil, Metadata.Wrong("sync_maxlen", "%d is not between 1 and 65507", d.MaxLen)
 	}
 	if g := v.String("sync_group"); g != "" {
 		addr, err := netip.ParseAddr(g)
 		if err != nil || !addr.IsMulticast() {
-			return nil, Metadata.Wrong("sync_group", "%q is not a multicast address; expected an address such as 224.0.0.81", g)
+			return nil, Metadata.Wrong("sync_group", "%q is not a multicast address; "+
+				"expected an address such as 224.0.0.81", g)
 		}
 		d.Group = addr
 	}
@@ -127,8 +133,9 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 
 // Execute runs one resource operation, such as start, stop or monitor.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
-	i, err := a.read(op)
-	if err != nil && op.Action != resources.ActionStop && !op.IsProbe() { // these need no parameters
+	i, err := a.readInstance(op)
+	worksWithoutParameters := op.Action == resources.ActionStop || op.IsProbe()
+	if err != nil && !worksWithoutParameters {
 		return failed(resources.ErrConfigured, err)
 	}
 	var code resources.Code
@@ -179,7 +186,8 @@ func failed(code resources.Code, err error) resources.Result {
 	return resources.Result{Code: code, Reason: err.Error(), Wrong: resources.WrongParams(err)}
 }
 
-// validate loads the configuration as the process will. A missing file is ErrInstalled, because other nodes may have it.
+// validate loads the configuration as the process will.
+// A missing file is ErrInstalled, because other nodes may have it.
 func (i instance) validate() (resources.Code, error) {
 	if _, err := load(i.setup); errors.Is(err, fs.ErrNotExist) {
 		return resources.ErrInstalled, err
@@ -195,7 +203,7 @@ func (i instance) assumeRole(ctx context.Context, role control.Role) (resources.
 	if code, err := i.validate(); err != nil {
 		return code, err
 	}
-	if err := i.ensureProcess(ctx, false); err != nil {
+	if err := i.ensureProcess(ctx); err != nil {
 		if errors.Is(err, kernel.ErrNoIPVS) {
 			return resources.ErrInstalled, err
 		}
@@ -208,7 +216,7 @@ func (i instance) assumeRole(ctx context.Context, role control.Role) (resources.
 	if err != nil {
 		return resources.ErrGeneric, err
 	}
-	i.score(ctx, st)
+	i.setScore(ctx, st)
 	return resources.OK, nil
 }
 
@@ -220,6 +228,7 @@ func (i instance) halfTime(ctx context.Context) time.Duration {
 	return cmp.Or(i.op.Timeout, resources.DefaultTimeout) / 2
 }
 
+// reload sends the changed setup to the running process, which keeps its role.
 func (i instance) reload(ctx context.Context) (resources.Code, error) {
 	if code, err := i.validate(); err != nil {
 		return code, err
@@ -235,19 +244,19 @@ func (i instance) reload(ctx context.Context) (resources.Code, error) {
 
 // monitor returns the resource's state. It restarts a process that has died, since the kernel has kept forwarding.
 func (i instance) monitor(ctx context.Context) (code resources.Code, note string, err error) {
-	r, err := readRecord(i.record())
+	r, err := readRecord(i.recordFile())
 	if err != nil {
 		return resources.ErrGeneric, "", err
 	}
-	if r == nil {
+	if r == nil { // a process writes this file when it starts, and removes it when it has cleaned up
 		return resources.NotRunning, "", nil
 	}
 	if _, alive := i.process(); !alive {
-		left, err := leftBehind(r)
+		isRunning, err := countsAsRunning(r)
 		if err != nil {
 			return resources.ErrGeneric, "", err
 		}
-		if !left {
+		if !isRunning {
 			return resources.NotRunning, "", nil
 		}
 		if err := i.respawn(ctx, r); err != nil {
@@ -267,7 +276,7 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 		return resources.ErrGeneric, note, errors.New(st.Problem)
 	}
 	if !i.op.IsProbe() {
-		note += i.score(ctx, st)
+		note += i.setScore(ctx, st)
 		if err := i.renew(ctx, st); err != nil {
 			return resources.ErrGeneric, note, err
 		}
@@ -283,7 +292,7 @@ func (i instance) respawn(ctx context.Context, r *record) error {
 	if past := time.Since(r.Respawned); past >= 0 && past < respawnWithin {
 		return fmt.Errorf("the director's process died twice within %s", respawnWithin)
 	}
-	if err := i.ensureProcess(ctx, true); err != nil {
+	if err := i.respawnProcess(ctx); err != nil {
 		return err
 	}
 	i.setup.Promotable = i.setup.Promotable || r.Promotable
@@ -291,11 +300,13 @@ func (i instance) respawn(ctx context.Context, r *record) error {
 	return err
 }
 
-// leftBehind reports whether a dead process's resource still counts as running: the kernel has a service or sync daemon
-// from its record. It is also true if the record names neither, as for a standby without synchronisation, or if
-// firewall rules may be left, which only a stop removes.
-func leftBehind(r *record) (bool, error) {
-	if len(r.Owned) == 0 && len(r.Daemons) == 0 || len(r.FullNAT) > 0 {
+// countsAsRunning reports whether a resource whose process has died still counts as running. It does if the kernel has
+// a service or a sync daemon from its record r.
+func countsAsRunning(r *record) (bool, error) {
+	// A standby without synchronisation has nothing in the kernel, even while it runs.
+	ownsNothing := len(r.Owned) == 0 && len(r.Daemons) == 0
+	mayHaveFirewallRules := len(r.FullNAT) > 0 // only a stop removes them
+	if ownsNothing || mayHaveFirewallRules {
 		return true, nil
 	}
 	k, err := kernel.Open()
@@ -317,15 +328,15 @@ func leftBehind(r *record) (bool, error) {
 	return len(daemons) > 0 && len(r.Daemons) > 0, err
 }
 
-// stop asks the process to undo its changes to the kernel and exit. If the process is dead or hung, a new one is started for
-// that.
+// stop asks the process to undo its changes to the kernel and exit.
+// If the process is dead or hung, a new one is started for that.
 func (i instance) stop(ctx context.Context) (resources.Code, error) {
-	r, err := readRecord(i.record())
+	r, err := readRecord(i.recordFile())
 	if err != nil {
 		return resources.ErrGeneric, err
 	}
 	if _, alive := i.process(); r != nil || alive {
-		if err := i.ensureProcess(ctx, false); err != nil {
+		if err := i.ensureProcess(ctx); err != nil {
 			if errors.Is(err, kernel.ErrNoIPVS) { // without IPVS, there is nothing to undo
 				return resources.OK, i.removeFiles()
 			}
@@ -340,15 +351,16 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 			return resources.ErrGeneric, err
 		}
 	}
-	if r, err := readRecord(i.record()); err != nil || r != nil {
-		return resources.ErrGeneric, errors.Join(errors.New("the director's process exited before it finished cleaning up"), err)
+	if r, err := readRecord(i.recordFile()); err != nil || r != nil {
+		unfinished := errors.New("the director's process exited before it finished cleaning up")
+		return resources.ErrGeneric, errors.Join(unfinished, err)
 	}
 	return resources.OK, i.removeFiles()
 }
 
 // removeFiles removes what a process leaves behind.
 func (i instance) removeFiles() error {
-	for _, f := range []string{i.record(), i.socket(), i.pidfile()} {
+	for _, f := range []string{i.recordFile(), i.socket(), i.pidfile()} {
 		if err := os.Remove(f); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -356,8 +368,8 @@ func (i instance) removeFiles() error {
 	return nil
 }
 
-// score sets this instance's promotion score. An error does not fail the resource, and is returned as a note.
-func (i instance) score(ctx context.Context, st control.Status) (note string) {
+// setScore sets this instance's promotion score. An error does not fail the resource, and is returned as a note.
+func (i instance) setScore(ctx context.Context, st control.Status) (note string) {
 	if !st.Promotable || i.cfg.Score == nil {
 		return ""
 	}
@@ -371,18 +383,19 @@ func (i instance) score(ctx context.Context, st control.Status) (note string) {
 	return ""
 }
 
-// ask sends a request to the process. Only ctx bounds it: on a busy machine the process is slow, but the kernel forwards.
+// ask sends a request to the process.
+// Only ctx bounds it: on a busy machine the process is slow, but the kernel forwards.
 func (i instance) ask(ctx context.Context, r control.Request) (control.Status, error) {
 	return control.Ask(ctx, i.socket(), r)
 }
 
-func (i instance) record() string  { return control.Record(i.dir, i.name) }
-func (i instance) socket() string  { return control.Socket(i.dir, i.name) }
-func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
+func (i instance) recordFile() string { return control.Record(i.dir, i.name) }
+func (i instance) socket() string     { return control.Socket(i.dir, i.name) }
+func (i instance) pidfile() string    { return control.PIDFile(i.dir, i.name) }
 
 // Watch blocks until ctx is done, or returns true at the exit of the process.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
-	i, _ := a.read(op) // only the name is needed, which is set even after an error
+	i, _ := a.readInstance(op) // only the name is needed, which is set even after an error
 	pid, alive := i.process()
 	h, err := proc.Open(pid)
 	if !alive || err != nil {

@@ -69,7 +69,7 @@ func TestScore(t *testing.T) {
 			got = fmt.Sprintf("%d after %v", score, delay)
 			return nil
 		}}}
-		if note := i.score(t.Context(), c.st); note != "" || got != c.want {
+		if note := i.setScore(t.Context(), c.st); note != "" || got != c.want {
 			t.Errorf("%+v: score %q, note %q; want %q", c.st, got, note, c.want)
 		}
 	}

@@ -35,7 +35,7 @@ func (i instance) renew(ctx context.Context, st control.Status) error {
 	}
 	defer h.Close()
 	h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: exitGrace}, proc.Step{Signal: unix.SIGKILL})
-	if err := i.ensureProcess(ctx, false); err != nil {
+	if err := i.ensureProcess(ctx); err != nil {
 		return err
 	}
 	i.setup.Promotable = i.setup.Promotable || st.Promotable

@@ -66,7 +66,7 @@ func (s *sources) choose(c check.Check) netip.Addr {
 	if slices.ContainsFunc(own, func(a netquery.Address) bool { return a.IP == kernelChoice }) {
 		return netip.Addr{}
 	}
-	if near, found := netquery.Near(own, kernelChoice); found {
+	if near, found := netquery.FirstWithSubnetOf(own, kernelChoice); found {
 		return near.IP
 	}
 	if server.Is6() && len(own) > 0 { // IPv4 may have been given a subnet of its own for these servers

@@ -27,7 +27,7 @@ func (i instance) process() (pid int, alive bool) {
 	mine := func(pid int) bool {
 		return proc.StartedWithEnv(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
 	}
-	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
+	if _, err := os.Stat(i.recordFile()); err != nil || pid != 0 {
 		return pid, mine(pid)
 	}
 	// The state file exists but the pid file is missing, so search for the process.
@@ -38,8 +38,16 @@ func (i instance) process() (pid int, alive bool) {
 	return found[0].PID, true
 }
 
-// ensureProcess starts the process, unless one runs and answers. The socket is created first, so that requests wait for it.
-func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
+// ensureProcess starts the process, unless one runs and answers.
+func (i instance) ensureProcess(ctx context.Context) error { return i.spawnUnlessAlive(ctx) }
+
+// respawnProcess is like ensureProcess, but the new process records that it replaces one that has died.
+func (i instance) respawnProcess(ctx context.Context) error {
+	return i.spawnUnlessAlive(ctx, envRespawned+"=1")
+}
+
+// spawnUnlessAlive creates the socket before the process, so that requests wait for it.
+func (i instance) spawnUnlessAlive(ctx context.Context, extraEnv ...string) error {
 	if err := i.killIfHung(ctx); err != nil {
 		return err
 	}
@@ -60,9 +68,7 @@ func (i instance) ensureProcess(ctx context.Context, respawned bool) error {
 	}
 	defer file.Close()
 	env := []string{"SYSTOLE_CHILD=" + ChildName, envResource + "=" + i.name, envDir + "=" + i.dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	if respawned {
-		env = append(env, envRespawned+"=1")
-	}
+	env = append(env, extraEnv...)
 	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}, Service: true})
 	if err != nil {
 		return err

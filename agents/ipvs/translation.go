@@ -177,7 +177,7 @@ func (hostFirewall) Write(f fullnat.Firewall, rules []fullnat.Rule) error { retu
 
 func (hostFirewall) Assigned(all []netip.Addr) (own []netip.Addr, err error) {
 	for _, ip := range all {
-		there, err := netquery.Assigned(ip)
+		there, err := netquery.IsAssigned(ip)
 		if err != nil {
 			return nil, err
 		}

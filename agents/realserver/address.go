@@ -23,7 +23,7 @@ const lifetimeForever = 1<<32 - 1
 
 // holders returns the devices that have the address.
 func holders(ip netip.Addr) (devices []string, err error) {
-	held, err := netquery.Holders(ip)
+	held, err := netquery.FindOnAnyDevice(ip)
 	for _, a := range held {
 		if link, err := netlink.LinkByIndex(a.Device); err == nil {
 			devices = append(devices, link.Attrs().Name)

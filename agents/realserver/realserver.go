@@ -405,7 +405,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	gone := func(vip netip.Addr) bool {
-		there, err := netquery.Assigned(vip)
+		there, err := netquery.IsAssigned(vip)
 		return err == nil && !there
 	}
 	lost := func() bool { return slices.ContainsFunc(c.local(), gone) }

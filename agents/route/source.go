@@ -133,9 +133,9 @@ func (s source) selects(r netquery.Route) bool {
 // stateFrom keeps the matching ones of the routes, and looks up the address (preferably not on lo) and its subnet's route.
 func (s source) stateFrom(all []netquery.Route) (state sourceState, err error) {
 	state.routes = slices.DeleteFunc(all, func(r netquery.Route) bool { return !s.selects(r) })
-	held, onNode, err := netquery.Locate(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
+	held, onNode, err := netquery.FindWithLink(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
 	if err == nil && !onNode {
-		held, onNode, err = netquery.Locate(s.ip, func(netlink.Link) bool { return true })
+		held, onNode, err = netquery.FindWithLink(s.ip, func(netlink.Link) bool { return true })
 	}
 	state.onNode = onNode
 	if !onNode {

@@ -11,10 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file serves the waiting visitors of an address that has not moved. Packets that its machine sent to itself
-// would pass its firewall as local traffic. So they make a detour: another node sends them over the clients' network.
+// This file serves the visitors (clients that are trying to connect) whose SYNs were collected for a move that left the
+// address on this machine; see waiting.go. Packets that the machine sent to itself would pass its firewall as local
+// traffic. So they make a detour: another node gets them from [Waiting.Take], and sends them back with [Return],
+// over the clients' network.
 
-// maxReturned bounds the bytes that [Waiting.Take] returns. They are enough for 6,000 visitors, and fit into one order.
+// maxReturned bounds the bytes that [Waiting.Take] returns.
+// They are enough for 6,000 visitors, and fit into one request to a node.
 const maxReturned = 512 << 10
 
 // Take ends [Waiting.Collect] for an address that has stayed. It returns the attempts to connect, for [Return].
@@ -25,7 +28,7 @@ func (w *Waiting) Take(ip netip.Addr) [][]byte {
 	}
 	defer w.release(c)
 	byPort := c.takeQueued()
-	delete(byPort, 0)
+	delete(byPort, notAnAttempt)
 	visitors, size := slices.Concat(slices.Collect(maps.Values(byPort))...), 0
 	for i, b := range visitors {
 		if size += len(b); size > maxReturned {
@@ -38,7 +41,10 @@ func (w *Waiting) Take(ip netip.Addr) [][]byte {
 // Return sends the visitors of an address back to the machine that has collected them. It sends nothing but
 // attempts to connect to that address.
 func Return(ip netip.Addr, visitors [][]byte) error {
-	isOther := func(b []byte) bool { _, opens := attemptIn(b, ip); return !opens }
+	isOther := func(b []byte) bool {
+		_, opens := attemptIn(b, ip)
+		return !opens
+	}
 	if !ip.IsValid() || len(visitors) == 0 || slices.ContainsFunc(visitors, isOther) {
 		return fmt.Errorf("the packets are no attempts to connect to %v", ip)
 	}
@@ -54,7 +60,7 @@ func Return(ip netip.Addr, visitors [][]byte) error {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_PACKET, unix.PACKET_VNET_HDR, 1); err != nil {
 		return err
 	}
-	collectedBy := net.HardwareAddr(visitors[0][virtioHeader:][:sourceMACAt])
+	collectedBy := net.HardwareAddr(visitors[0][virtioHeader:][:sourceMACAt]) // the frame's destination MAC address
 	s.resend(visitors, p.hw(), collectedBy)
 	return nil
 }

@@ -33,7 +33,7 @@ func (p attachPoint) ethernet() bool       { return len(p.hw()) == 6 && p.device
 // locate returns where the address is, and whether it was found. It searches the configured nic, or else all devices but lo.
 func (c config) locate() (attachPoint, bool, error) {
 	if c.nic == "" {
-		held, there, err := netquery.Locate(c.ip, notLoopback)
+		held, there, err := netquery.FindWithLink(c.ip, notLoopback)
 		return attachPoint{held.Link, held.Prefix().Bits()}, there, err
 	}
 	link, err := links.Find(c.nic)
@@ -43,7 +43,7 @@ func (c config) locate() (attachPoint, bool, error) {
 	if err != nil {
 		return attachPoint{}, false, err
 	}
-	held, err := netquery.On(link.Attrs().Index, c.ip)
+	held, err := netquery.FindOnDevice(link.Attrs().Index, c.ip)
 	if len(held) == 0 {
 		return attachPoint{}, false, err
 	}

@@ -70,7 +70,7 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 	if !ip.IsValid() {
 		return nil
 	}
-	if own, _ := netquery.Around(ip); len(own) > 0 {
+	if own, _ := netquery.AllWithSubnetOf(ip); len(own) > 0 {
 		link, _ = netlink.LinkByIndex(own[0].Device) // nil if it has just been deleted
 	}
 	return link
@@ -79,7 +79,7 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 // addressNear returns an address of the device whose subnet contains ip.
 func (p attachPoint) addressNear(ip netip.Addr) (netquery.Address, bool) {
 	all, _ := netquery.Addresses(p.index(), netquery.FamilyOf(ip)) // on an error, there is none
-	return netquery.Near(all, ip)
+	return netquery.FirstWithSubnetOf(all, ip)
 }
 
 // defaultHops yields the next hops of the default routes, on one device unless that is 0: IPv4 first, then by metric.

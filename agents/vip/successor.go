@@ -17,8 +17,11 @@ import (
 	"systole/agents/support/netquery"
 )
 
-// This file covers the time from the removal of an address until its next owner serves it. It runs in the background, and neither
-// a stop nor a start waits for it.
+// This file covers a planned move of a virtual IP, from its removal here until its next owner serves it. Clients keep
+// sending to this machine's MAC address meanwhile. A [collector] queues those packets (waiting.go). This file waits
+// until the next owner announces the address by ARP or neighbour discovery, and then sends the packets on to it.
+//
+// All of that runs in the background, and neither a stop nor a start waits for it.
 
 const (
 	// longestMove bounds the wait for the next owner and its ports. Clients have given up by then.
@@ -31,17 +34,20 @@ const (
 	maxPorts = 16
 )
 
-// awaitSuccessor passes the waiting visitors on to the next owner. It takes over the collector, which may be nil.
+// awaitSuccessor starts the wait for the next owner of an address that has just been removed from its device. It takes
+// over the collector waiting, which may be nil.
 //
-// A load balancer (director) that is also a backend keeps the address on lo, and gets all clients' packets until the next director
-// announces it. Until then it drops new connections, which that director would not know, and sends no resets for other backends.
+// A director (load balancer) that is also a backend keeps the address on lo, and gets all clients' packets until the
+// next director announces it. Until then, [drain.Handover] drops new connections, which that director would not know,
+// and suppresses the resets that would end the connections of other backends.
 func (a *Agent) awaitSuccessor(c config, p attachPoint, waiting *collector) error {
-	isOnLoopback, err := netquery.Assigned(c.ip)
-	if !isOnLoopback && waiting == nil || !a.expectsAnnouncement(c, p) {
+	isOnLoopback, err := netquery.IsAssigned(c.ip) // the address has left its device, so only lo can have it
+	hasWork := isOnLoopback || waiting != nil
+	if !hasWork || !a.expectsAnnouncement(c, p) {
 		a.cfg.Waiting.release(waiting)
 		return err
 	}
-	s, err := openSocket(p, c.protocol())
+	announcements, err := openSocket(p, c.protocol())
 	if err != nil {
 		a.cfg.Waiting.release(waiting)
 		return err
@@ -52,7 +58,7 @@ func (a *Agent) awaitSuccessor(c config, p attachPoint, waiting *collector) erro
 		if release, handoverErr := drain.Handover(c.ip); handoverErr == nil {
 			endHandover = release
 		} else {
-			err = handoverErr
+			err = handoverErr // it is reported, but the packets are passed on all the same
 		}
 	} else {
 		waiting.collectAll()
@@ -61,9 +67,9 @@ func (a *Agent) awaitSuccessor(c config, p attachPoint, waiting *collector) erro
 		defer a.cfg.Waiting.release(waiting)
 		ctx, cancel := context.WithTimeout(ctx, longestMove)
 		defer cancel()
-		next := a.nextOwner(ctx, c, p, s, timeout)
+		next := a.nextOwner(ctx, c, p, announcements, timeout)
 		endHandover()
-		go s.close()
+		go announcements.close() // closing a packet socket is slow
 		if next != nil && waiting != nil {
 			waiting.passOn(ctx, p, next)
 		}
@@ -76,8 +82,11 @@ func (a *Agent) expectsAnnouncement(c config, p attachPoint) bool {
 	return !a.cfg.Alone && p.ethernet() && c.count > 0
 }
 
-// nextOwner returns the first host that claims the address and is no ARP proxy, or nil if none does in time.
-func (a *Agent) nextOwner(ctx context.Context, c config, p attachPoint, s *socket, timeout time.Duration) net.HardwareAddr {
+// nextOwner returns the MAC address of the first host that claims the address and is no ARP proxy,
+// or nil if none does in time.
+func (a *Agent) nextOwner(
+	ctx context.Context, c config, p attachPoint, s *socket, timeout time.Duration,
+) net.HardwareAddr {
 	const contextCheckEvery = 100 * time.Millisecond
 	buf := make([]byte, 2048)
 	for end := time.Now().Add(timeout); ctx.Err() == nil && time.Now().Before(end); {
@@ -94,17 +103,21 @@ func (a *Agent) nextOwner(ctx context.Context, c config, p attachPoint, s *socke
 	return nil
 }
 
-// passOn sends the collected packets to the next owner: an attempt to connect once its port accepts, and all others at once.
+// passOn sends the collected packets to the next owner: an attempt to connect once its port accepts,
+// and all others at once.
 func (c *collector) passOn(ctx context.Context, p attachPoint, next net.HardwareAddr) {
 	byPort := c.takeQueued()
-	c.resend(byPort[0], p.hw(), next)
-	delete(byPort, 0)
-	busiestFirst := slices.SortedFunc(maps.Keys(byPort), func(a, b uint16) int { return len(byPort[b]) - len(byPort[a]) })
+	c.resend(byPort[notAnAttempt], p.hw(), next)
+	delete(byPort, notAnAttempt)
+	busiestFirst := slices.SortedFunc(maps.Keys(byPort), func(a, b uint16) int {
+		return len(byPort[b]) - len(byPort[a])
+	})
 	ip := c.ip
 	if ip.IsLinkLocalUnicast() {
 		ip = ip.WithZone(p.device())
 	}
-	// Without a direct route, silence is probably for good, and waiting for its end would hold up a shutdown.
+	// Without a direct route to the address, a silent port will probably never answer. Trying it for a minute would
+	// hold up a shutdown, so the attempts end as soon as the packets have been sent once.
 	_, routeErr := config{ip: c.ip}.chooseDevice()
 	var all sync.WaitGroup
 	for _, port := range busiestFirst[:min(len(busiestFirst), maxPorts)] {
@@ -122,10 +135,11 @@ func (c *collector) passOn(ctx context.Context, p attachPoint, next net.Hardware
 	all.Wait()
 }
 
-// whenAccepting calls send once a port accepts. A visitor who came earlier would be refused, and not try again.
+// whenAccepting calls send once a port accepts connections. A client whose SYN arrived earlier would be refused, and
+// would not try again.
 //
-// Silence may mean that the port is still held back, or that a firewall admits only the visitors. So send is also called at the
-// first silence, which costs a visitor nothing.
+// A port that does not answer at all may still be held back, or a firewall may admit only the clients. So send is also
+// called at the first timeout: a SYN that is dropped costs its client nothing.
 func whenAccepting(ctx context.Context, port netip.AddrPort, send func()) {
 	dialer := net.Dialer{Timeout: portCheckEvery, Control: halfopen.Control}
 	sendOnce := sync.OnceFunc(send)

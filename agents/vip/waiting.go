@@ -16,15 +16,21 @@ import (
 	"systole/agents/internal/frame"
 )
 
-// This file collects the packets that come for an address during a planned move, so that successor.go can pass them on. Otherwise
-// a visitor would wait for its own next SYN, which comes after 1, 3, 7, 15 and 31 s.
+// This file collects the packets that arrive for a virtual IP during a planned move, so that successor.go can pass them
+// on to the next owner. Otherwise a visitor (a client that is trying to connect) would wait until it repeats its SYN,
+// which it does after 1, 3, 7, 15 and 31 s.
+//
+// A [collector] is a packet socket with a BPF filter, and its receive buffer is the queue. It is opened by the
+// address's stop, or earlier by [Waiting.Collect]. In that case it is "unclaimed" until the stop takes it over.
 
 const (
-	// maxCollectors bounds the addresses that are collected for at once, because every packet of the device passes their filters.
+	// maxCollectors bounds the addresses that are collected for at once,
+	// because every packet of the device passes their filters.
 	maxCollectors = 16
 	// maxCollected is the size of a socket's buffer, which is the queue. It has room for about 10,000 packets.
 	maxCollected = 8 << 20
-	// virtioHeader precedes each frame, and names the checksums and the segmentation that are still to be done.
+	// virtioHeader is the size of the header before each frame,
+	// which names the checksums and the segmentation that are still to be done.
 	virtioHeader = 10
 )
 
@@ -32,13 +38,14 @@ const (
 type Waiting struct {
 	mu        sync.Mutex
 	unclaimed map[netip.Addr]*collector // those that no stop has taken over
-	open      []*collector
+	open      []*collector              // all, whether claimed or not
 }
 
-// Collect begins to collect the visitors of an address on this machine, because they are being held back ahead of its stop.
+// Collect begins to collect the visitors of an address on this machine,
+// because they are being held back ahead of its stop.
 func (w *Waiting) Collect(ip netip.Addr) {
-	p, there, _ := config{ip: ip}.locate()
-	if !there {
+	p, isHere, _ := config{ip: ip}.locate()
+	if !isHere {
 		return
 	}
 	c := w.claim(ip, p)
@@ -54,6 +61,7 @@ func (w *Waiting) Collect(ip netip.Addr) {
 	c.expiry = time.AfterFunc(longestMove, func() { w.release(w.takeUnclaimed(ip)) })
 }
 
+// takeUnclaimed returns the collector that Collect has opened, or nil. The caller must release it.
 func (w *Waiting) takeUnclaimed(ip netip.Addr) *collector {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,7 +99,7 @@ func (w *Waiting) release(c *collector) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.open = slices.DeleteFunc(w.open, func(other *collector) bool { return other == c })
-	go c.close()
+	go c.close() // closing a packet socket is slow
 }
 
 // HasVisitors reports whether a visitor still waits for the next owner of an address.
@@ -114,11 +122,16 @@ type collector struct {
 }
 
 // layout has the offsets in an Ethernet frame with TCP, and without IP options.
-type layout struct{ etherType, protocolAt, addressAt, tcpAt uint32 }
+type layout struct {
+	etherType  uint32 // the value that marks the IP version
+	protocolAt uint32
+	addressAt  uint32 // the destination; the source is just before it
+	tcpAt      uint32
+}
 
 var (
-	layout4 = layout{unix.ETH_P_IP, 23, 30, 34}
-	layout6 = layout{frame.TypeIPv6, 20, 38, 54}
+	layout4 = layout{etherType: unix.ETH_P_IP, protocolAt: 23, addressAt: 30, tcpAt: 34}
+	layout6 = layout{etherType: frame.TypeIPv6, protocolAt: 20, addressAt: 38, tcpAt: 54}
 )
 
 func layoutOf(ip netip.Addr) layout {
@@ -128,22 +141,22 @@ func layoutOf(ip netip.Addr) layout {
 	return layout4
 }
 
-// These are offsets in the Ethernet header, offsets in the TCP header, and two of its flags.
 const (
-	sourceMACAt, etherTypeAt    = 6, 12
-	portAt, sequenceAt, flagsAt = 2, 4, 13
+	sourceMACAt, etherTypeAt    = 6, 12    // offsets in the Ethernet header
+	portAt, sequenceAt, flagsAt = 2, 4, 13 // offsets in the TCP header; the port is the destination's
 	flagSYN, flagACK            = 0x02, 0x10
 )
 
-// openCollector begins with the attempts to connect.
+// openCollector opens a collector that queues only attempts to connect, because this machine still serves the rest.
 func openCollector(ip netip.Addr, p attachPoint) (*collector, error) {
-	s, err := openSocket(p, 0)
+	s, err := openSocket(p, 0) // with protocol 0 it receives nothing until it is bound, after its filter is set
 	if err != nil {
 		return nil, err
 	}
 	c := &collector{socket: s, ip: ip, layout: layoutOf(ip)}
-	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, maxCollected) // a container keeps the usual size
-	everyProtocol := &unix.SockaddrLinklayer{Protocol: unix.ETH_P_ALL << 8, Ifindex: s.index}
+	// This fails in a container, which then keeps the usual size.
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, maxCollected)
+	everyProtocol := &unix.SockaddrLinklayer{Protocol: unix.ETH_P_ALL << 8, Ifindex: s.index} // in network byte order
 	if err := errors.Join(
 		c.setFilter(c.forAddress(), c.opensConnection()),
 		unix.SetsockoptInt(s.fd, unix.SOL_PACKET, unix.PACKET_VNET_HDR, 1),
@@ -163,6 +176,7 @@ func require(value uint32, load ...bpf.Instruction) []bpf.Instruction {
 	return append(load, bpf.JumpIf{Val: value, SkipTrue: 1}, bpf.RetConstant{})
 }
 
+// forAddress is the part of a filter that requires a packet to be for this machine's MAC address and the virtual IP.
 func (c *collector) forAddress() []bpf.Instruction {
 	program := slices.Concat(
 		require(unix.PACKET_HOST, bpf.LoadExtension{Num: bpf.ExtType}),
@@ -175,6 +189,7 @@ func (c *collector) forAddress() []bpf.Instruction {
 	return program
 }
 
+// opensConnection is the part of a filter that requires a TCP SYN without ACK.
 func (c *collector) opensConnection() []bpf.Instruction {
 	flags := bpf.LoadAbsolute{Off: c.layout.tcpAt + flagsAt, Size: 1}
 	return slices.Concat(
@@ -185,6 +200,7 @@ func (c *collector) opensConnection() []bpf.Instruction {
 // maxFrame has room for a frame that the kernel has merged from several.
 const maxFrame = 1 << 17
 
+// setFilter makes the socket accept the packets that pass all parts.
 func (c *collector) setFilter(parts ...[]bpf.Instruction) error {
 	raw, err := bpf.Assemble(append(slices.Concat(parts...), bpf.RetConstant{Val: maxFrame}))
 	if err != nil {
@@ -194,24 +210,29 @@ func (c *collector) setFilter(parts ...[]bpf.Instruction) error {
 	for _, i := range raw {
 		code = append(code, unix.SockFilter{Code: i.Op, Jt: i.Jt, Jf: i.Jf, K: i.K})
 	}
-	return unix.SetsockoptSockFprog(c.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]})
+	program := &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	return unix.SetsockoptSockFprog(c.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, program)
 }
 
-// takeQueued empties the queue, and sorts the frames by the TCP port to which they connect. All others have port 0.
-// It waits for a moment for those that clients have sent before they heard of the next owner.
+// notAnAttempt is the key in takeQueued's result for the frames that open no TCP connection.
+const notAnAttempt uint16 = 0
+
+// takeQueued empties the queue, and groups the frames by the TCP port to which they connect. It waits for a moment for
+// those that clients have sent before they heard of the next owner.
 //
 // It leaves out the repetitions of a SYN. IPVS may take one for a new connection, and give that to another server.
 func (c *collector) takeQueued() map[uint16][][]byte {
 	byPort, buf := map[uint16][][]byte{}, make([]byte, maxFrame)
 	seen := map[attempt]bool{}
-	for end, size := time.Now().Add(probeTimeout), 0; size < 2*maxCollected; {
+	end := time.Now().Add(probeTimeout)
+	for size := 0; size < 2*maxCollected; { // the bound ends the loop under a flood
 		b, _ := c.receive(end, buf)
 		if b == nil {
 			break
 		}
 		c.wasRead.Store(true)
 		size += len(b)
-		a, opens := attemptIn(b, c.ip)
+		a, opens := attemptIn(b, c.ip) // unless it opens a connection, its port is notAnAttempt
 		if opens && seen[a] {
 			continue
 		}

@@ -22,7 +22,7 @@ import (
 type snapshot struct {
 	facts
 	index int // of the device for advertisements
-	held  []netquery.Held
+	held  []netquery.AddressOnLink
 }
 
 // takeSnapshot reads the kernel's state. After an error, nothing is known about the addresses.
@@ -38,7 +38,7 @@ func (c config) takeSnapshot(guards *guard.View) (s snapshot, err error) {
 		return s, err
 	}
 	for _, ip := range c.all {
-		h, there, err := netquery.Locate(ip, answersARP)
+		h, there, err := netquery.FindWithLink(ip, answersARP)
 		if err != nil {
 			return s, err
 		}
@@ -50,7 +50,7 @@ func (c config) takeSnapshot(guards *guard.View) (s snapshot, err error) {
 		return s, err
 	}
 	s.present = len(s.held) > 0
-	s.silenced = s.present && !slices.ContainsFunc(s.held, func(h netquery.Held) bool {
+	s.silenced = s.present && !slices.ContainsFunc(s.held, func(h netquery.AddressOnLink) bool {
 		return !guards.Silenced(guard.Address{Device: h.Link.Attrs().Name, Addr: h.IP})
 	})
 	switch {
@@ -74,7 +74,7 @@ func answersARP(link netlink.Link) bool {
 // sourceAmong returns the configured source if the machine has it, or else chooses from the addresses of the device.
 func (c config) sourceAmong(own []netquery.Address) (source netip.Addr, err error) {
 	if c.source.IsValid() && !slices.ContainsFunc(own, func(a netquery.Address) bool { return a.IP == c.source }) {
-		elsewhere, there, err := netquery.Locate(c.source, func(netlink.Link) bool { return true })
+		elsewhere, there, err := netquery.FindWithLink(c.source, func(netlink.Link) bool { return true })
 		if !there {
 			return source, err
 		}

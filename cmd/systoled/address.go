@@ -51,7 +51,7 @@ func (d *daemon) howToRenumber() string {
 }
 
 func onInterface(ip netip.Addr) bool {
-	there, err := netquery.Assigned(ip)
+	there, err := netquery.IsAssigned(ip)
 	return err != nil || ip.IsLoopback() || there
 }
 

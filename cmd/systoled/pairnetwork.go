@@ -101,8 +101,8 @@ func (w pairNetwork) Ping(ctx context.Context, host string) bool {
 }
 
 func (pairNetwork) Has(host string) bool {
-	ip, _ := netip.ParseAddr(host)    // an invalid address is on no interface
-	there, _ := netquery.Assigned(ip) // an error only suppresses a warning
+	ip, _ := netip.ParseAddr(host)      // an invalid address is on no interface
+	there, _ := netquery.IsAssigned(ip) // an error only suppresses a warning
 	return there
 }
 

@@ -37,7 +37,7 @@ func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 func Remove(link netlink.Link, ip netip.Addr) error {
 	var deleteErr error
 	for range maxTries {
-		held, err := netquery.On(link.Attrs().Index, ip)
+		held, err := netquery.FindOnDevice(link.Attrs().Index, ip)
 		if len(held) == 0 {
 			return err
 		}

@@ -51,7 +51,7 @@ func (linux) reset(batch []connection) error {
 }
 
 func (linux) has(addr netip.Addr) bool {
-	there, err := netquery.Assigned(addr)
+	there, err := netquery.IsAssigned(addr)
 	return there || err != nil
 }
 

@@ -138,7 +138,7 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 func Reachable(ip netip.Addr) bool { return ip.IsUnspecified() || ip.IsLoopback() || assigned(ip) }
 
 func assigned(ip netip.Addr) bool {
-	there, _ := netquery.Assigned(ip) // on an error, the address counts as missing
+	there, _ := netquery.IsAssigned(ip) // on an error, the address counts as missing
 	return there
 }
 

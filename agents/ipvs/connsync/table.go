@@ -10,10 +10,15 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// This file requests, encodes and sends a whole connection table.
+// This file hands a whole IPVS connection table from the active director (load balancer) to a standby, so that open
+// connections survive a move of the virtual IP. The kernel's own sync daemon reports a connection only now and then, as
+// its packets pass. So this file reads the table, and writes messages in that daemon's format, which the standby's
+// kernel (its "backup daemon") accepts like any others.
+//
+// Besides connections, the table has persistence templates: entries that tie a client's address to one real server.
 
 const (
-	// tableRequest can be no node's name.
+	// tableRequest is the text of a request. The socket also carries node names, which cannot have spaces.
 	tableRequest = "send the table"
 	// requestTries is how often a request is sent, because nothing confirms it.
 	requestTries = 3
@@ -57,7 +62,8 @@ func (s *Socket) OnRequest(answer func()) {
 
 // SendTable sends those connections and persistence templates that belong to the services. It reorders connections.
 func (s *Socket) SendTable(connections []table.Connection, services []table.Entry, pace Pace) error {
-	sortNewestFirst(connections) // the kernel's daemon has not sent those yet, and the first messages find an empty buffer
+	// The kernel's daemon has not sent the newest yet, and the first messages are the least likely to be lost.
+	sortNewestFirst(connections)
 	routes := routesOf(services)
 	var entries [][]byte
 	for _, c := range connections {
@@ -66,11 +72,7 @@ func (s *Socket) SendTable(connections []table.Connection, services []table.Entr
 		}
 	}
 	for sent := 1; len(entries) > 0; sent++ {
-		var body []byte
-		count := 0
-		for ; count < len(entries) && headerSize+len(body)+len(entries[count]) <= maxMessage; count++ {
-			body = append(body, entries[count]...)
-		}
+		body, count := fillMessage(entries)
 		if err := s.write(count, body); err != nil {
 			return err
 		}
@@ -82,7 +84,20 @@ func (s *Socket) SendTable(connections []table.Connection, services []table.Entr
 	return nil
 }
 
-// sortNewestFirst sorts by the time of the last packet, which sets a connection's timer to the timeout of its state.
+// fillMessage returns the body of one message, with as many of the first entries as fit.
+func fillMessage(entries [][]byte) (body []byte, count int) {
+	for _, entry := range entries {
+		if headerSize+len(body)+len(entry) > maxMessage {
+			break
+		}
+		body = append(body, entry...)
+		count++
+	}
+	return body, count
+}
+
+// sortNewestFirst sorts by the time since the last packet. Each packet resets a connection's timer to the timeout of
+// its state, so that time is the timeout minus what is left. The longest timer in a state stands in for the timeout.
 func sortNewestFirst(connections []table.Connection) {
 	timeouts := map[string]time.Duration{}
 	for _, c := range connections {
@@ -93,13 +108,14 @@ func sortNewestFirst(connections []table.Connection) {
 	})
 }
 
-// route is a real server of a service. The kernel's list of connections shows neither the mark nor the forwarding method.
+// route is a way to a real server: a service, and its forwarding method. A message needs that method and the service's
+// firewall mark, but the kernel's list of connections shows neither.
 type route struct {
 	service table.Key
 	forward table.Forward
 }
 
-// routes has the routes to each real server, those of firewall marks last.
+// routes has the routes to each real server, those of firewall marks last, because they match any connection.
 type routes map[netip.Addr][]route
 
 func routesOf(services []table.Entry) routes {
@@ -119,23 +135,31 @@ func routesOf(services []table.Entry) routes {
 
 // carries reports whether a connection may have taken the route.
 func (r route) carries(c table.Connection, protocol table.Protocol) bool {
-	if isTemplateOfMark := protocol == 0; isTemplateOfMark {
+	if isTemplateOfMark := protocol == 0; isTemplateOfMark { // it has the mark in place of the virtual address
 		return r.service.IsMark() && r.service.Mark == binary.BigEndian.Uint32(c.Virtual.Addr().AsSlice())
 	}
-	samePort := r.service.Addr.Port() == c.Virtual.Port() || r.service.Addr.Port() == 0 || c.Virtual.Port() == 0
-	return r.service.IsMark() || r.service.Protocol == protocol && r.service.Addr.Addr() == c.Virtual.Addr() && samePort
+	if r.service.IsMark() { // only the firewall knows which packets get the mark
+		return true
+	}
+	isAnyPort := r.service.Addr.Port() == 0 || c.Virtual.Port() == 0
+	portMatches := isAnyPort || r.service.Addr.Port() == c.Virtual.Port()
+	return r.service.Protocol == protocol && r.service.Addr.Addr() == c.Virtual.Addr() && portMatches
 }
 
 // states are the kernel's names of a connection's states, in the order of their numbers.
 var states = map[string][]string{
-	"TCP": {"NONE", "ESTABLISHED", "SYN_SENT", "SYN_RECV", "FIN_WAIT", "TIME_WAIT", "CLOSE", "CLOSE_WAIT", "LAST_ACK", "LISTEN", "SYNACK"},
+	"TCP": {
+		"NONE", "ESTABLISHED", "SYN_SENT", "SYN_RECV", "FIN_WAIT", "TIME_WAIT",
+		"CLOSE", "CLOSE_WAIT", "LAST_ACK", "LISTEN", "SYNACK",
+	},
 	"UDP": {"UDP"},
 }
 
-// These are a connection's flags beside its forwarding method, and the state of a template that has had an established connection.
+// These are the kernel's numbers.
 const (
-	flagInactive, flagTemplate = 0x100, 0x1000
-	stateAssured               = 1
+	flagInactive = 0x100  // the connection is not established
+	flagTemplate = 0x1000 // the entry is a persistence template
+	stateAssured = 1      // the state of a template that has had an established connection
 )
 
 // entryHeader precedes the three addresses of a connection.
@@ -151,7 +175,8 @@ type entryHeader struct {
 
 const ftpPort = 21
 
-// encode returns the entry of a connection, or nil if it is foreign or only the kernel knows enough of it.
+// encode returns the entry of a connection in a message. It returns nil if the connection belongs to none of the
+// services, or if the kernel's list lacks details that the entry needs.
 func (all routes) encode(c table.Connection) []byte {
 	protocol, _ := table.ParseProtocol(c.Protocol) // 0 for the template of a firewall mark
 	candidates := all[c.Server.Addr()]
@@ -167,8 +192,10 @@ func (all routes) encode(c table.Connection) []byte {
 	case c.State != "ESTABLISHED":
 		flags |= flagInactive
 	}
-	hasShiftedSequence := r.forward == table.Masquerade && c.Virtual.Port() == ftpPort
-	if state < 0 || c.Engine != "" || hasShiftedSequence || c.Client.Addr().Is6() != c.Server.Addr().Is6() {
+	hasShiftedSequence := r.forward == table.Masquerade && c.Virtual.Port() == ftpPort // NAT rewrites FTP commands
+	isUnknownState, hasPersistenceEngine := state < 0, c.Engine != ""
+	mixesFamilies := c.Client.Addr().Is6() != c.Server.Addr().Is6()
+	if isUnknownState || hasPersistenceEngine || hasShiftedSequence || mixesFamilies {
 		return nil
 	}
 	addresses := slices.Concat(c.Client.Addr().AsSlice(), c.Virtual.Addr().AsSlice(), c.Server.Addr().AsSlice())

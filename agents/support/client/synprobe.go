@@ -52,13 +52,13 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 // IsOnNIC reports whether this machine has the address on a device that answers ARP, unlike a real server's lo or dummy device.
 func IsOnNIC(address netip.Addr) bool {
 	announces := func(l netlink.Link) bool { return l.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0 }
-	_, found, _ := netquery.Locate(address, announces) // on an error, found is false
+	_, found, _ := netquery.FindWithLink(address, announces) // on an error, found is false
 	return found
 }
 
 // localAddressNear returns this machine's own address in the network of a virtual IP.
 func localAddressNear(address netip.Addr) (netquery.Address, error) {
-	around, err := netquery.Around(address)
+	around, err := netquery.AllWithSubnetOf(address)
 	if err != nil {
 		return netquery.Address{}, err
 	}

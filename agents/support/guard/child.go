@@ -219,7 +219,7 @@ func find(a Address) (netlink.Link, []netquery.Address, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	held, err := netquery.On(link.Attrs().Index, a.Addr)
+	held, err := netquery.FindOnDevice(link.Attrs().Index, a.Addr)
 	return link, held, err
 }
 

@@ -12,7 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file reads one element of an nftables set, to verify a renewal. The kernel answers without the commit lock.
+// This file reads one address from an nftables set, to verify that the renewal of its timeout has worked. A virtual IP
+// may answer only while it is in the set "live"; see rules.go. The kernel answers this query without its commit lock,
+// so another program that changes the firewall cannot delay it.
 
 // element is the state of one address in an nftables set. present is false if the set does not contain the address.
 type element struct {
@@ -37,8 +39,10 @@ func (f *netfilter) element(s set, addr netip.Addr) (element, error) {
 	if err := errors.Join(c.err, err); err != nil {
 		return element{}, err
 	}
+	// The write never blocks, so RawSyscall avoids waking the Go runtime's monitor thread, as unix.Write would.
 	start := unsafe.Pointer(unsafe.SliceData(query))
-	if _, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(f.fd), uintptr(start), uintptr(len(query))); errno != 0 {
+	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(f.fd), uintptr(start), uintptr(len(query)))
+	if errno != 0 {
 		return element{}, fmt.Errorf("cannot send to nf_tables: %w", errno)
 	}
 	answer, errno := f.receive()
@@ -55,15 +59,22 @@ func encodeKey(e *netlink.AttributeEncoder, addr netip.Addr) {
 	})
 }
 
+// elementAnswer is the type of the netlink message that describes an element.
 const elementAnswer = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSETELEM
 
+// parseElement reads the kernel's answer to the query: an element, or an error.
 func parseElement(answer []byte) (e element, err error) {
-	const head = unix.NLMSG_HDRLEN + 4 // the netlink header and struct nfgenmsg
-	if len(answer) < head || binary.NativeEndian.Uint16(answer[4:]) != elementAnswer {
-		if err := replyError(answer); !errors.Is(err, unix.ENOENT) {
-			return e, errors.Join(errors.New("cannot read an element of a live set"), err)
+	const (
+		typeOffset = 4                     // of nlmsg_type
+		head       = unix.NLMSG_HDRLEN + 4 // the netlink header and struct nfgenmsg
+	)
+	isElement := len(answer) >= head && binary.NativeEndian.Uint16(answer[typeOffset:]) == elementAnswer
+	if !isElement {
+		err := replyError(answer)
+		if errors.Is(err, unix.ENOENT) { // the address is not in the set
+			return element{present: false}, nil
 		}
-		return e, nil
+		return e, errors.Join(errors.New("cannot read an element of a live set"), err)
 	}
 	body, err := netlink.NewAttributeDecoder(answer[head:])
 	if err != nil {

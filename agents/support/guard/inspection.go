@@ -112,7 +112,7 @@ func (n *nft) rewrite(device string, want []Address) error {
 		if _, err := n.addTable(device); err != nil {
 			return err
 		}
-		n.chain(targets(t))
+		n.resetChain(targets(t))
 		n.addTargets(t, first)
 		return errors.Join(n.fill(t, want, true), n.fill(t, want, false))
 	}

@@ -285,7 +285,7 @@ const (
 // measure adds an element to a temporary table, and sets n.resolution to how late the kernel expires it: a jiffy or two.
 func (n *nft) measure() error {
 	t := &nftables.Table{Family: nftables.TableFamilyNetdev, Name: "systole-selftest"}
-	_, live := sets(t, true)
+	_, live := sets(t, ipv4)
 	key := []byte{192, 0, 2, 1}
 	defer n.transaction(func() error { n.conn.DelTable(t); return nil })
 	// The test includes the chains, because Linux before 5.16 has the netdev family, but no egress hook.

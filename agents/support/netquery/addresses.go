@@ -13,14 +13,19 @@ import (
 	"systole/agents/internal/nlsock"
 )
 
+// This file finds the IP addresses of this machine's network devices, and deletes them. Listing all addresses is slow
+// on a machine with thousands, so the functions first ask the kernel about the one address, wherever that is possible.
+
 // Address is an address on a device.
 type Address struct {
 	IP netip.Addr
-	// Peer is the other end of a point-to-point address, or the zero value. If it is set, Bits is the peer's prefix length.
-	Peer         netip.Addr
-	Bits, Device int
-	Flags        int // IFA_F_*
-	Scope        uint8
+	// Peer is the other end of a point-to-point address, or the zero value.
+	// If it is set, Bits is the peer's prefix length.
+	Peer   netip.Addr
+	Bits   int // the prefix length
+	Device int // the interface index
+	Flags  int // IFA_F_*
+	Scope  uint8
 }
 
 // Prefix returns the address with the length of its own subnet.
@@ -36,23 +41,24 @@ func (a Address) Delete() error {
 	if mayHaveSecondaries := a.IP.Is4() && a.Bits < 32 && a.Flags&unix.IFA_F_SECONDARY == 0; mayHaveSecondaries {
 		_ = promoteSecondaries(a.Device) // the address must go in any case
 	}
-	far := a.IP
+	otherEnd := a.IP
 	if a.Peer.IsValid() {
-		far = a.Peer
+		otherEnd = a.Peer
 	}
 	header := addressHeader(FamilyOf(a.IP), a.Device)
-	header[1] = uint8(a.Bits)
+	header[1] = uint8(a.Bits) // ifa_prefixlen
 	request := get(unix.RTM_DELADDR, header,
-		nlsock.Attribute(unix.IFA_LOCAL, a.IP.AsSlice()), nlsock.Attribute(unix.IFA_ADDRESS, far.AsSlice()))
+		nlsock.Attribute(unix.IFA_LOCAL, a.IP.AsSlice()), nlsock.Attribute(unix.IFA_ADDRESS, otherEnd.AsSlice()))
 	request.Flags = unix.NLM_F_ACK
 	return request.Each(func([]byte) bool { return true })
 }
 
-// promoteSecondaries sets the device's promote_secondaries. Without it, a subnet's first address takes all later ones with it.
+// promoteSecondaries sets the device's promote_secondaries.
+// Without it, a subnet's first address takes all later ones with it.
 func promoteSecondaries(device int) error {
 	const setting = 20 // IPV4_DEVCONF_PROMOTE_SECONDARIES
 	header := make([]byte, unix.SizeofIfInfomsg)
-	binary.NativeEndian.PutUint32(header[4:], uint32(device))
+	binary.NativeEndian.PutUint32(header[4:], uint32(device)) // ifi_index
 	on := nlsock.Attribute(setting, binary.NativeEndian.AppendUint32(nil, 1))
 	ipv4 := nlsock.Attribute(unix.AF_INET, nlsock.Attribute(unix.IFLA_INET_CONF, on))
 	request := get(unix.RTM_SETLINK, header, nlsock.Attribute(unix.IFLA_AF_SPEC, ipv4))
@@ -65,84 +71,86 @@ func Addresses(device int, family Family) ([]Address, error) {
 	return addresses(device, family, func(a Address) bool { return a.Device == device })
 }
 
-// On returns the entries for an address on one device. There may be several, with different prefix lengths.
-func On(device int, ip netip.Addr) ([]Address, error) {
+// FindOnDevice returns the entries for an address on one device. There may be several, with different prefix lengths.
+func FindOnDevice(device int, ip netip.Addr) ([]Address, error) {
 	return addresses(device, FamilyOf(ip), func(a Address) bool { return a.Device == device && a.IP == ip })
 }
 
-// Holders returns the entries for an address on all devices. It reads all addresses, unless a quick test shows it to be absent.
-func Holders(ip netip.Addr) ([]Address, error) {
-	if absent(ip) {
+// FindOnAnyDevice returns the entries for an address on all devices.
+// It reads all addresses, unless a quick test shows it to be absent.
+func FindOnAnyDevice(ip netip.Addr) ([]Address, error) {
+	if isAbsent(ip) {
 		return nil, nil
 	}
 	return addresses(anyDevice, FamilyOf(ip), func(a Address) bool { return a.IP == ip })
 }
 
-// Around returns the addresses whose subnet contains ip. That takes reading all addresses.
-func Around(ip netip.Addr) ([]Address, error) {
+// AllWithSubnetOf returns the addresses whose subnet contains ip. That takes reading all addresses.
+func AllWithSubnetOf(ip netip.Addr) ([]Address, error) {
 	return addresses(anyDevice, FamilyOf(ip), func(a Address) bool { return a.Prefix().Contains(ip) })
 }
 
-// Held is an address with its device.
-type Held struct {
+// AddressOnLink is an address with the details of its device.
+type AddressOnLink struct {
 	Address
 	Link netlink.Link
 }
 
-// Locate finds an address on a device for which accept returns true. If err is nil and found is false, no such device has it.
-func Locate(ip netip.Addr, accept func(netlink.Link) bool) (h Held, found bool, err error) {
-	if h, found, _ = firstAccepted(likelyHolders(ip), accept); found {
+// FindWithLink finds an address on a device for which accept returns true.
+// If err is nil and found is false, no such device has it.
+func FindWithLink(ip netip.Addr, accept func(netlink.Link) bool) (h AddressOnLink, found bool, err error) {
+	if h, found, _ = firstAccepted(quickFind(ip), accept); found {
 		return h, true, nil
 	}
-	all, err := Holders(ip)
+	all, err := FindOnAnyDevice(ip)
 	if err != nil {
-		return Held{}, false, err
+		return AddressOnLink{}, false, err
 	}
 	return firstAccepted(all, accept)
 }
 
-// Assigned reports whether any device has the address.
-func Assigned(ip netip.Addr) (bool, error) {
+// IsAssigned reports whether any device has the address.
+func IsAssigned(ip netip.Addr) (bool, error) {
 	ip = ip.Unmap().WithZone("")
 	if !ip.IsValid() {
 		return false, nil
 	}
-	if len(likelyHolders(ip)) > 0 {
+	if len(quickFind(ip)) > 0 {
 		return true, nil
 	}
-	all, err := Holders(ip)
+	all, err := FindOnAnyDevice(ip)
 	return len(all) > 0, err
 }
 
-func firstAccepted(all []Address, accept func(netlink.Link) bool) (Held, bool, error) {
+func firstAccepted(all []Address, accept func(netlink.Link) bool) (AddressOnLink, bool, error) {
 	for _, a := range all {
 		link, err := netlink.LinkByIndex(a.Device)
 		if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
 			continue // it went away in between, and the address with it
 		}
 		if err != nil {
-			return Held{}, false, fmt.Errorf("cannot look up the device of %v: %w", a.IP, err)
+			return AddressOnLink{}, false, fmt.Errorf("cannot look up the device of %v: %w", a.IP, err)
 		}
 		if accept(link) {
-			return Held{a, link}, true, nil
+			return AddressOnLink{a, link}, true, nil
 		}
 	}
-	return Held{}, false, nil
+	return AddressOnLink{}, false, nil
 }
 
-// likelyHolders finds an address by a cheap lookup. An empty result does not prove that the address is absent.
-func likelyHolders(ip netip.Addr) (some []Address) {
+// quickFind finds an address by a cheap lookup. An empty result does not prove that the address is absent.
+func quickFind(ip netip.Addr) (some []Address) {
 	if ip.Is6() {
 		some, _ = lookUp6(ip)
 	} else if r, ok := (Routes{Family: IPv4}).lookUp(ip); ok && r.Type == unix.RTN_LOCAL {
-		some, _ = On(r.Device, ip)
+		some, _ = FindOnDevice(r.Device, ip)
 	}
 	return some
 }
 
-// absent reports whether the kernel's hash table of addresses lacks this one. Unlike a route lookup or a bind, that does not
-// depend on rules, VRFs, ip_nonlocal_bind or the state of the device.
-func absent(ip netip.Addr) bool {
+// isAbsent reports whether the kernel's hash table of addresses lacks this one. Unlike a route lookup or a bind, that
+// does not depend on rules, VRFs, ip_nonlocal_bind or the state of the device.
+func isAbsent(ip netip.Addr) bool {
 	if ip.Is6() {
 		_, err := lookUp6(ip)
 		return errors.Is(err, unix.EADDRNOTAVAIL)
@@ -164,6 +172,7 @@ func lookUp6(ip netip.Addr) ([]Address, error) {
 
 const anyDevice = 0
 
+// addresses lists the addresses of a device, or of anyDevice, for which keep returns true.
 func addresses(device int, family Family, keep func(Address) bool) ([]Address, error) {
 	if family == Both { // with AF_UNSPEC, the kernel would list other families too
 		v4, err4 := addresses(device, IPv4, keep)
@@ -190,6 +199,7 @@ func parseAddress(b []byte) (a Address, ok bool) {
 	if len(b) < unix.SizeofIfAddrmsg {
 		return a, false
 	}
+	// The header has a byte each for family, prefix length, flags and scope, and then the interface index.
 	a = Address{Bits: int(b[1]), Flags: int(b[2]), Scope: b[3], Device: number(b[4:])}
 	for kind, value := range nlsock.Attributes(b[unix.SizeofIfAddrmsg:]) {
 		switch kind {
@@ -201,14 +211,15 @@ func parseAddress(b []byte) (a Address, ok bool) {
 			a.Flags = number(value)
 		}
 	}
+	// IFA_ADDRESS is the local address, unless a different IFA_LOCAL is present. Only then is it a peer's.
 	if !a.IP.IsValid() || a.IP == a.Peer {
 		a.IP, a.Peer = a.Peer, netip.Addr{}
 	}
 	return a, a.Prefix().IsValid()
 }
 
-// Near returns the first of some addresses whose subnet contains ip.
-func Near(all []Address, ip netip.Addr) (Address, bool) {
+// FirstWithSubnetOf returns the first of some addresses whose subnet contains ip.
+func FirstWithSubnetOf(all []Address, ip netip.Addr) (Address, bool) {
 	i := slices.IndexFunc(all, func(a Address) bool { return a.Prefix().Contains(ip.Unmap().WithZone("")) })
 	if i < 0 {
 		return Address{}, false

@@ -74,7 +74,7 @@ func (c *sources) resolve(to netip.Addr) netip.Addr {
 }
 
 func isUsableOn(device int, addr netip.Addr) bool {
-	found, _ := netquery.On(device, addr) // none after an error
+	found, _ := netquery.FindOnDevice(device, addr) // none after an error
 	return len(found) > 0 && found[0].Flags&unix.IFA_F_TENTATIVE == 0
 }
 

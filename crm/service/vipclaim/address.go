@@ -59,7 +59,7 @@ func (h *heldAddress) run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		apart := h.cfg.Node.Apart() // the other node of a two-node cluster is unreachable
+		apart := h.cfg.Node.PeerMayHoldAddresses() // the other node of a two-node cluster is unreachable
 		h.schedule.followSplit(apart, time.Now())
 		h.schedule.followAnswers(h.unanswered.Load() && !apart, time.Now()) // followSplit alone paces the calls while the nodes are apart
 		if h.schedule.isDue(time.Now()) && h.mayCall() {

@@ -80,13 +80,13 @@ func (w *world) Remaining() time.Duration {
 
 func (w *world) Manages(string) bool { return locked(w, func() bool { return !w.unmanaged }) }
 
-func (w *world) Apart() bool { return locked(w, func() bool { return w.apart }) }
+func (w *world) PeerMayHoldAddresses() bool { return locked(w, func() bool { return w.apart }) }
 
 func (w *world) Active() []*executor.Active {
 	return locked(w, func() []*executor.Active { return w.active })
 }
 
-func (w *world) Announced() []problem.Problem {
+func (w *world) OpenProblems() []problem.Problem {
 	return locked(w, func() []problem.Problem { return w.open })
 }
 
@@ -271,8 +271,8 @@ func TestWhatIsAReunion(t *testing.T) {
 		"it returns":                {"", away, back, nil, both},
 		"it has rebooted":           {"", away, rebooted, nil, again},
 		"it rides out":              {"", Presence{false, true, 1}, back, nil, again},
-		"the lease returns":         {"", back, back, func(s *View) { s.Lapses++ }, again},
-		"the peer is heard":         {"b", away, back, func(s *View) { s.Lapses++ }, nothing},
+		"the lease returns":         {"", back, back, func(s *View) { s.LeaseLapses++ }, again},
+		"the peer is heard":         {"b", away, back, func(s *View) { s.LeaseLapses++ }, nothing},
 		"the peer has rebooted":     {"b", away, rebooted, func(s *View) { s.Reunions.All++ }, again},
 		"the pair ends its meeting": {"b", away, back, func(s *View) { s.Reunions.All++; s.Reunions.Splits++ }, both},
 	} {

@@ -9,10 +9,10 @@ import (
 
 // View is a snapshot of the cluster, as this node knows it.
 type View struct {
-	Lapses   uint64        // how often the node has regained an expired lease
-	Peer     string        // the other node of a two-node cluster; "" in a larger one
-	Reunions pair.Reunions // how often the two have reconnected
-	Others   map[string]Presence
+	LeaseLapses uint64        // how often the node has regained an expired lease
+	Peer        string        // the other node of a two-node cluster; "" in a larger one
+	Reunions    pair.Reunions // how often the two have reconnected
+	Others      map[string]Presence
 }
 
 // Presence is what is known of another node.
@@ -53,7 +53,7 @@ func (d *changeDetector) observe(current View) (result change) {
 }
 
 func (d *changeDetector) compare(previous, current View) (result change) {
-	leaseIsBack := current.Peer == "" && current.Lapses != previous.Lapses
+	leaseIsBack := current.Peer == "" && current.LeaseLapses != previous.LeaseLapses
 	switch {
 	case current.Reunions.Splits != previous.Reunions.Splits:
 		result = split

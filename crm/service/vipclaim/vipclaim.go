@@ -35,11 +35,11 @@ type Node interface {
 	Manages(instance string) bool // false in maintenance, and for an unmanaged resource
 	Active() []*executor.Active
 	Remind(ctx context.Context, instance string) (resources.Result, error) // runs the programs of a promoted instance again
-	// Announced returns the open problems.
-	Announced() []problem.Problem
+	// OpenProblems returns the open problems.
+	OpenProblems() []problem.Problem
 	View() View
-	// Apart reports whether this node is cut off from its peer in a two-node cluster, so that both may hold an address.
-	Apart() bool
+	// PeerMayHoldAddresses reports whether this node is cut off from its peer in a two-node cluster, so that both may hold an address.
+	PeerMayHoldAddresses() bool
 }
 
 // Config is what a [Claimer] needs.
@@ -179,7 +179,7 @@ func (c *Claimer) held() []*heldAddress {
 }
 
 func (c *Claimer) isUnanswered(instance string) bool {
-	return slices.ContainsFunc(c.cfg.Node.Announced(), func(p problem.Problem) bool {
+	return slices.ContainsFunc(c.cfg.Node.OpenProblems(), func(p problem.Problem) bool {
 		return p.Kind == problem.Unanswered && p.Subject == instance && slices.Contains(p.Nodes, c.cfg.Name)
 	})
 }

@@ -23,7 +23,7 @@ func Foreign(ctx context.Context, spec check.Spec, at netip.AddrPort, primary bo
 	if !primary || !errors.Is(err, syscall.ECONNREFUSED) || spec.ConnectTo.IsValid() {
 		return err
 	}
-	own, _ := netquery.Around(at.Addr()) // on an error, the refusal is returned
+	own, _ := netquery.AllWithSubnetOf(at.Addr()) // on an error, the refusal is returned
 	for _, a := range own {
 		if answer := Once(ctx, spec, netip.AddrPortFrom(a.IP, at.Port())); !errors.Is(answer, syscall.ECONNREFUSED) {
 			return answer
