@@ -60,7 +60,7 @@ func TestPortsOfAnAddress(t *testing.T) {
 
 func TestDefaultPortBesideACheckOfAnother(t *testing.T) {
 	a := readiness.Address{Checks: map[uint16]readiness.OwnCheck{80: {Text: "tcp port=6379"}}}
-	sockets := []socket{{Port: readiness.Port{Number: 6379}, owner: behindAddress, atAddress: true}}
+	sockets := []socket{{Port: readiness.Port{Number: 6379}, likelihood: behindAddress, atAddress: true}}
 	if got, want := named(choosePorts(a, sockets, nil)), "port 6379"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -70,24 +70,24 @@ func TestOwnerOutranksBoundAddress(t *testing.T) {
 	l := footprint.Listener{Addr: netip.MustParseAddrPort("192.0.2.21:2049"), Program: "nfsd"}
 	f := readiness.VirtualIP{Address: l.Addr.Addr(), Behind: []string{"app"}}
 	agent := resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}
-	for resource, want := range map[string]owner{"app": behindAddress, "other": unrelated, "untied": boundToAddress} {
+	for resource, want := range map[string]likelihood{"app": behindAddress, "other": unrelated, "untied": boundToAddress} {
 		running := []readiness.ActiveResource{{Resource: resource, Agent: agent}}
-		if got := socketOf(l, f, running, []readiness.VirtualIP{f, {Behind: []string{"other"}}}); got.owner != want {
-			t.Errorf("a socket of %s has owner %d, want %d", resource, got.owner, want)
+		if got := socketOf(l, f, running, []readiness.VirtualIP{f, {Behind: []string{"other"}}}); got.likelihood != want {
+			t.Errorf("a socket of %s has likelihood %d, want %d", resource, got.likelihood, want)
 		}
 	}
 }
 
 func TestNeighbourOutsideTheCluster(t *testing.T) {
-	open := func(p readiness.Port, o owner) socket { return socket{Port: p, owner: o, atAddress: true} }
-	tcp := func(number uint16, o owner) socket { return open(readiness.Port{Number: number}, o) }
-	udp := func(number uint16, o owner) socket { return open(readiness.Port{Number: number, UDP: true}, o) }
+	open := func(p readiness.Port, o likelihood) socket { return socket{Port: p, likelihood: o, atAddress: true} }
+	tcp := func(number uint16, o likelihood) socket { return open(readiness.Port{Number: number}, o) }
+	udp := func(number uint16, o likelihood) socket { return open(readiness.Port{Number: number, UDP: true}, o) }
 	others := []socket{tcp(53, boundToAddress), udp(53, boundToAddress), udp(123, boundToAddress), tcp(9100, unmanaged)}
 	for want, sockets := range map[string][]socket{
 		"port 25":             append(others, tcp(25, behindAddress)),
 		"UDP port 67":         append(others, udp(67, behindAddress)),
 		"port 53 UDP port 53": others,
-		"port 6379":           {{Port: readiness.Port{Number: 6379}, owner: behindAddress}}, // only on loopback
+		"port 6379":           {{Port: readiness.Port{Number: 6379}, likelihood: behindAddress}}, // only on loopback
 	} {
 		if got := named(choosePorts(readiness.Address{}, sockets, nil)); got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -126,7 +126,7 @@ func TestAdoptedServerTakesItsPortAway(t *testing.T) {
 	before := []readiness.Port{{Number: 80, Certainty: readiness.Likely}, {Number: 443, Certainty: readiness.Declared}, {Number: 5672}}
 	var ofShop []socket
 	for _, p := range before[:2] {
-		ofShop = append(ofShop, socket{Port: p, owner: unrelated, atAddress: true})
+		ofShop = append(ofShop, socket{Port: p, likelihood: unrelated, atAddress: true})
 	}
 	if got, want := named(notTakenOver(before, ofShop)), "port 443! port 5672?"; got != want {
 		t.Errorf("got %s, want %s", got, want)
