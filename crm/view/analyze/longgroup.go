@@ -86,7 +86,7 @@ func (x *part) typical() []int {
 	for i, sig := range signatures {
 		out[i] = i
 		if i > 0 && i < len(signatures)-1 {
-			out[i] = seen.of(string(sig.buf), i)
+			out[i] = seen.idFor(string(sig.buf), i)
 		}
 	}
 	return out

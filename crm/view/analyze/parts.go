@@ -31,9 +31,9 @@ type partition struct {
 	// constraints are the CIB's constraints. Each part gets a trimmed copy; origin maps a copy to the index of its original.
 	constraints []*cib.Element
 	origin      map[*cib.Element]int
-	// entries[i] is the node that states[i] describes. known maps node names to nodes.
-	entries []status.NodeID
-	known   map[string]status.NodeID
+	// nodeOfState[i] is the node that states[i] describes. known maps node names to nodes.
+	nodeOfState []status.NodeID
+	known       map[string]status.NodeID
 	// distinguishesNodes is true if a rule outside the parts, such as in rsc_defaults, can distinguish between nodes.
 	distinguishesNodes bool
 }
@@ -43,10 +43,10 @@ type part struct {
 	names                        []int          // its running resources, as indexes in layout.names
 	tops                         []status.ResID // its top-level resources
 	ids                          []string       // the IDs of tops
-	notes                        []byte         // extra input for the signature: the matches of rsc-pattern, and the IDs of orphans
+	signaturePrefix              []byte         // the matches of rsc-pattern, and the IDs of orphans
 	kind                         int            // equal for parts whose configuration differs only in names; see signature.go
 	nodeClasses                  []int          // by node; equal for nodes that are interchangeable for the part
-	twin                         int            // the index of the first part with the same kind and nodeClasses
+	firstIdenticalPart           int            // the index of the first part with the same kind and nodeClasses
 	long                         *longGroup     // nil unless the part is a long group
 	resources, constraints, tags []*cib.Element
 	referenced                   []*cib.Element   // the elements to which those three refer by id-ref
@@ -109,7 +109,7 @@ func divide(root *cib.Element, plan *scheduler.Result, current layout, now time.
 		x := &p.all[partOf[i]]
 		x.tops, x.ids = append(x.tops, s.Listing[i]), append(x.ids, s.Resources[s.Listing[i]].ID)
 		if r := &s.Resources[s.Listing[i]]; r.Orphan {
-			x.notes = fmt.Appendln(x.notes, r.ID)
+			x.signaturePrefix = fmt.Appendln(x.signaturePrefix, r.ID)
 		}
 	}
 	if len(d.base) > 0 {
@@ -162,9 +162,9 @@ func (p *partition) distribute(root *cib.Element, d *divider, partOf []int, now 
 		for _, r := range matched {
 			x := &p.all[partOf[r]]
 			i := slices.Index(x.tops, d.s.Listing[r])
-			x.notes = fmt.Appendln(x.notes, len(x.constraints), i) // which constraint matches which resource
+			x.signaturePrefix = fmt.Appendln(x.signaturePrefix, len(x.constraints), i) // which constraint matches which resource
 			if byName {
-				x.notes = fmt.Appendln(x.notes, x.ids[i])
+				x.signaturePrefix = fmt.Appendln(x.signaturePrefix, x.ids[i])
 			}
 		}
 		for x, own := range d.split(c, partOf) {
@@ -247,7 +247,7 @@ func (p *partition) distributeNode(state *cib.Element, d *divider, partOf []int)
 	if at < 0 {
 		return false // an unknown node
 	}
-	p.entries = append(p.entries, status.NodeID(at))
+	p.nodeOfState = append(p.nodeOfState, status.NodeID(at))
 	for i := range p.all {
 		x := &p.all[i]
 		x.attributes, x.histories = append(x.attributes, nil), append(x.histories, nil)

@@ -30,7 +30,7 @@ func (s *Study) Planner() *Planner {
 
 // startKey identifies a scenario for one part and all its twins.
 type startKey struct {
-	part     int    // the part's twin, as an index in partition.all
+	part     int    // the part's firstIdenticalPart, as an index in partition.all
 	lost, on string // the lost nodes, joined by spaces, and the node of the failure
 	failed   int    // the failed resource's index in part.names, or -1
 }
@@ -48,7 +48,7 @@ var errNotIndependent = errors.New("the parts are tied together")
 // as the load of the nodes. A good guess explores the branch that is needed next, and so saves a run.
 func (p *Planner) startOf(x int, sc Scenario, guess load) (start, error) {
 	own := &p.parts.all[x]
-	id := startKey{part: own.twin, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
+	id := startKey{part: own.firstIdenticalPart, lost: strings.Join(sc.Lost, " "), on: sc.On, failed: -1}
 	if sc.Failed != "" {
 		id.failed = own.indexOf(p.indexOf[sc.Failed])
 		if own.long != nil {
@@ -114,7 +114,7 @@ func (p *Planner) newTree(x *part, failed int, sc Scenario) (*decisionTree, erro
 		return tree, nil
 	}
 	// Compare the node states with those of the same scenario without the failure, which the baseline has already read.
-	before, err := p.startOf(x.twin, Scenario{Lost: sc.Lost}, p.parts.empty())
+	before, err := p.startOf(x.firstIdenticalPart, Scenario{Lost: sc.Lost}, p.parts.empty())
 	if err == nil {
 		_, err = tree.read()
 	}
