@@ -17,10 +17,14 @@ import (
 	"systole/crm/service/standby"
 )
 
-// This file finds out whether the services of a planned move work on their new nodes.
+// This file finds out whether a planned move (a standby, a move or a ban) has broken a service, so that the command can
+// undo it. It records what works before the move, and afterwards waits until the same things work again.
+//
+// A service works if it runs, and its virtual IPs pass the client check: the daemon connects to them as a client would.
 
 const (
-	// promotionTimeout is how long a service may stay down in an idle cluster. An agent may need time to raise its score.
+	// promotionTimeout is how long a service may stay down in an idle cluster.
+	// An agent may need time to raise its score.
 	promotionTimeout = 15 * time.Second
 	// answerTimeout outlasts the warm-up that the daemon gives the server behind an address.
 	answerTimeout = time.Minute
@@ -29,8 +33,8 @@ const (
 	pollInterval    = time.Second
 )
 
-// Trip is a planned move, with what worked before it.
-type Trip struct {
+// MoveWatch follows one planned move. Get it from [WatchMove].
+type MoveWatch struct {
 	move   readiness.Move
 	before *status.Status
 	// services are the primitives that the move starts, and that were in service.
@@ -39,34 +43,34 @@ type Trip struct {
 	addresses map[string]readiness.Finding
 }
 
-// BeginTrip records what works now. Call it before the move is committed.
-func BeginTrip(ctx context.Context, src *source.Source, before *cib.Element, move readiness.Move) *Trip {
-	t := &Trip{move: move, before: status.Unpack(before, time.Now())}
-	for _, p := range primitivesIn(t.before, "") {
+// WatchMove records what works now. Call it before the move is committed.
+func WatchMove(ctx context.Context, src *source.Source, before *cib.Element, move readiness.Move) *MoveWatch {
+	w := &MoveWatch{move: move, before: status.Unpack(before, time.Now())}
+	for _, p := range primitivesIn(w.before, "") {
 		starts := func(node string) bool { return slices.Contains(move.Starts[node], p.id) }
 		if p.servingNodes() != nil && slices.ContainsFunc(move.Nodes(), starts) {
-			t.services = append(t.services, p.id)
+			w.services = append(w.services, p.id)
 		}
 	}
-	t.addresses = soundAddresses(ctx, src, t.services)
-	return t
+	w.addresses = soundAddresses(ctx, src, w.services)
+	return w
 }
 
 // soundAddresses returns the client checks without a fault. If the daemon cannot be asked, only monitors count.
 func soundAddresses(ctx context.Context, src *source.Source, resources []string) map[string]readiness.Finding {
-	findings, _ := served(ctx, src, standby.ServedRequest{Resources: resources})
+	findings, _ := clientChecks(ctx, src, standby.ServedRequest{Resources: resources})
 	// The last finding for a service that has only just started or recovered does not show yet that it works.
 	if slices.ContainsFunc(findings, func(f readiness.Finding) bool { return !isReached(f) }) {
 		ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
 		defer cancel()
-		fresh, _ := served(ctx, src, standby.ServedRequest{Resources: resources, Fresh: true})
+		fresh, _ := clientChecks(ctx, src, standby.ServedRequest{Resources: resources, Fresh: true})
 		findings = append(findings, fresh...)
 	}
 	sound := map[string]readiness.Finding{}
 	for _, f := range findings {
 		if f.IsSound() {
 			sound[f.Resource] = f
-		} else if f.Verdict.Concludes() {
+		} else if f.Verdict.Concludes() { // a fresh fault overrules the earlier finding
 			delete(sound, f.Resource)
 		}
 	}
@@ -78,7 +82,8 @@ func isReached(f readiness.Finding) bool {
 	return f.IsSound() && (f.Verdict != readiness.NotChecked || f.PortIsOpen)
 }
 
-func served(ctx context.Context, src *source.Source, q standby.ServedRequest) ([]readiness.Finding, error) {
+// clientChecks asks the daemon for the results of its client checks.
+func clientChecks(ctx context.Context, src *source.Source, q standby.ServedRequest) ([]readiness.Finding, error) {
 	client, err := src.Client()
 	if err != nil || q.Resources == nil {
 		return nil, err
@@ -86,49 +91,55 @@ func served(ctx context.Context, src *source.Source, q standby.ServedRequest) ([
 	return standby.Served(ctx, client, q)
 }
 
-// Failure waits until the services work, and returns "". If one has failed on its new node, it says how, even if the
-// cluster has recovered the service since. missed reports that the command has already missed a goal. A move that
-// never left its node is no such failure. The error has exit status 113 if one of the goals no longer holds, or if
-// the clients' check has no result.
-func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, goals ...Goal) (string, error) {
+// AwaitFailure waits for the result of the move. It returns a description of the failure if a service has failed on its
+// new node, even if the cluster has recovered it since. It returns "" if the services work, or never left their nodes.
+//
+// goalWasMissed is true if the command is already going to report one of its goals as missed. The error has exit
+// status 113 if a goal no longer holds, or if the client check has no result.
+func (w *MoveWatch) AwaitFailure(
+	ctx context.Context, src *source.Source, goalWasMissed bool, goals ...Goal,
+) (failure string, _ error) {
 	lastBusy := time.Now()
-	var firstCheck time.Time
-	for isServed := false; ; {
+	var firstClientCheck time.Time
+	clientsWereServed := false // in the previous round
+	for {
 		asked := time.Now()
 		now, err := idleStatus(ctx, src)
 		if err != nil {
 			return "", err
 		}
-		if time.Since(asked) > pollInterval {
+		if hadToWait := time.Since(asked) > pollInterval; hadToWait {
 			lastBusy = time.Now()
 		}
-		down := t.down(now)
-		switch failed := t.failedOnTarget(now, missed || down != ""); {
-		case failed != "":
+		down := w.firstDown(now)
+		allRun := down == ""
+		if failed := w.failedOnTarget(now, goalWasMissed || !allRun); failed != "" {
 			return failed, nil
-		case down == "" && missed:
+		}
+		neverLeft := !allRun && w.isStuck(now)
+		hasArrived := allRun && clientsWereServed
+		switch { // the first case that matches decides
+		case goalWasMissed && (allRun || neverLeft): // the caller reports the goal, and there is nothing to add
 			return "", nil
-		case down != "" && t.isStuck(now), down == "" && isServed:
-			if missed {
-				return "", nil
-			}
+		case hasArrived, neverLeft:
 			return "", unsatisfied(missedGoals(now, goals))
-		case down != "" && time.Since(lastBusy) > promotionTimeout:
+		case !allRun && time.Since(lastBusy) > promotionTimeout:
 			return down, nil
-		case down != "":
-			isServed = false
+		case !allRun:
+			clientsWereServed = false
 		default:
-			if firstCheck.IsZero() {
-				firstCheck = time.Now()
+			if firstClientCheck.IsZero() {
+				firstClientCheck = time.Now()
 			}
-			fault, unknown := t.askClients(ctx, src, now)
+			fault, unknown := w.checkAsClient(ctx, src, now)
 			if fault != "" {
 				return fault, nil
 			}
-			if isServed = unknown == ""; isServed {
-				continue // a check takes time, so the answer may have come from a service that has already moved back
+			if clientsWereServed = unknown == ""; clientsWereServed {
+				// Read the status once more: the answer may have come from a service that has already moved back.
+				continue
 			}
-			if time.Since(firstCheck) > answerTimeout {
+			if time.Since(firstClientCheck) > answerTimeout {
 				return "", exit.Errorf(exit.Unsatisfied, "it is not known whether clients are served: %s", unknown)
 			}
 		}
@@ -138,6 +149,7 @@ func (t *Trip) Failure(ctx context.Context, src *source.Source, missed bool, goa
 	}
 }
 
+// idleStatus waits until the cluster has nothing more to do, and returns its status.
 func idleStatus(ctx context.Context, src *source.Source) (*status.Status, error) {
 	if err := Idle(ctx, src); err != nil {
 		return nil, err
@@ -150,15 +162,15 @@ func idleStatus(ctx context.Context, src *source.Source) (*status.Status, error)
 }
 
 // failedOnTarget names the first primitive that has newly failed on a node to which the move has sent it. One
-// that was not in service before counts only if it may be the cause of other harm.
-func (t *Trip) failedOnTarget(now *status.Status, hasDoneHarm bool) string {
-	before := primitivesIn(t.before, "").byID()
+// that was not in service before counts only if somethingIsWrong, because it may then be the cause.
+func (w *MoveWatch) failedOnTarget(now *status.Status, somethingIsWrong bool) string {
+	before := primitivesIn(w.before, "").byID()
 	for _, p := range primitivesIn(now, "") {
-		if !hasDoneHarm && !slices.Contains(t.services, p.id) {
+		if !somethingIsWrong && !slices.Contains(w.services, p.id) {
 			continue
 		}
-		for _, node := range slices.Sorted(maps.Keys(t.move.Starts)) {
-			if slices.Contains(t.move.Starts[node], p.id) && p.failuresOn(node) > before[p.id].failuresOn(node) {
+		for _, node := range slices.Sorted(maps.Keys(w.move.Starts)) {
+			if slices.Contains(w.move.Starts[node], p.id) && p.failuresOn(node) > before[p.id].failuresOn(node) {
 				return p.id + " has failed on " + node
 			}
 		}
@@ -166,10 +178,10 @@ func (t *Trip) failedOnTarget(now *status.Status, hasDoneHarm bool) string {
 	return ""
 }
 
-// down names the first service that is not in service anywhere, unless somebody has stopped it meanwhile.
-func (t *Trip) down(now *status.Status) string {
+// firstDown names the first service that is not in service anywhere, unless somebody has stopped it meanwhile.
+func (w *MoveWatch) firstDown(now *status.Status) string {
 	for _, p := range primitivesIn(now, "") {
-		if slices.Contains(t.services, p.id) && !p.disabled() && p.servingNodes() == nil {
+		if slices.Contains(w.services, p.id) && !p.disabled() && p.servingNodes() == nil {
 			return p.id + " has not come up on another node"
 		}
 	}
@@ -177,9 +189,9 @@ func (t *Trip) down(now *status.Status) string {
 }
 
 // isStuck reports whether something that the move stops is still active there, as after a failed stop.
-func (t *Trip) isStuck(now *status.Status) bool {
+func (w *MoveWatch) isStuck(now *status.Status) bool {
 	all := primitivesIn(now, "").byID()
-	for node, stopped := range t.move.Stops {
+	for node, stopped := range w.move.Stops {
 		for _, id := range stopped {
 			if slices.Contains(primitiveStates{all[id]}.nodes(), node) {
 				return true
@@ -189,10 +201,10 @@ func (t *Trip) isStuck(now *status.Status) bool {
 	return false
 }
 
-// askClients has the addresses checked, and returns the first fault, or else the first check without a result.
-func (t *Trip) askClients(ctx context.Context, src *source.Source, now *status.Status) (fault, unknown string) {
-	addresses := slices.Sorted(maps.Keys(t.addresses))
-	findings, err := served(ctx, src, standby.ServedRequest{Resources: addresses, Fresh: true})
+// checkAsClient has the addresses checked, and returns the first fault, or else the first check without a result.
+func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *status.Status) (fault, unknown string) {
+	addresses := slices.Sorted(maps.Keys(w.addresses))
+	findings, err := clientChecks(ctx, src, standby.ServedRequest{Resources: addresses, Fresh: true})
 	if err != nil {
 		return "", source.Message(err)
 	}
@@ -200,23 +212,24 @@ func (t *Trip) askClients(ctx context.Context, src *source.Source, now *status.S
 		if _, faulty := f.Problem(); faulty {
 			return fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail), ""
 		}
-		provesLess := isReached(t.addresses[f.Resource]) && !isReached(f)
-		if (!f.Verdict.Concludes() || provesLess) && unknown == "" {
+		provesLessThanBefore := isReached(w.addresses[f.Resource]) && !isReached(f)
+		isInconclusive := !f.Verdict.Concludes() || provesLessThanBefore
+		if isInconclusive && unknown == "" {
 			unknown = f.String()
 		}
 		addresses = slices.DeleteFunc(addresses, func(id string) bool { return id == f.Resource })
 	}
 	// The daemon leaves an address out while it, or a resource behind it, does not run normally.
-	if unknown == "" && len(addresses) > 0 && !t.wasStopped(now) {
+	if unknown == "" && len(addresses) > 0 && !w.wasStopped(now) {
 		unknown = addresses[0] + " or a resource behind it is not running normally"
 	}
 	return "", unknown
 }
 
 // wasStopped reports whether somebody has stopped or deleted one of the services since the move began.
-func (t *Trip) wasStopped(now *status.Status) bool {
+func (w *MoveWatch) wasStopped(now *status.Status) bool {
 	current := primitivesIn(now, "").byID()
-	return slices.ContainsFunc(t.services, func(id string) bool { return current[id].disabled() })
+	return slices.ContainsFunc(w.services, func(id string) bool { return current[id].disabled() })
 }
 
 // Home is the node on which a top-level resource was before a move.
@@ -225,20 +238,20 @@ type Home struct {
 	Promoted       bool
 }
 
-// Away waits until the cluster is idle, and returns the homes of the resources that are not in service there. A
+// NotHome waits until the cluster is idle, and returns the homes of the resources that are not in service there. A
 // clone that served on several nodes has no home.
-func (t *Trip) Away(ctx context.Context, src *source.Source) (homes []Home, _ error) {
+func (w *MoveWatch) NotHome(ctx context.Context, src *source.Source) (homes []Home, _ error) {
 	now, err := idleStatus(ctx, src)
 	if err != nil {
 		return nil, err
 	}
-	before, current := primitivesIn(t.before, "").byID(), primitivesIn(now, "").byID()
-	for _, id := range t.services {
+	before, current := primitivesIn(w.before, "").byID(), primitivesIn(now, "").byID()
+	for _, id := range w.services {
 		nodes, r := before[id].servingNodes(), before[id].instances[0]
 		if len(nodes) != 1 || current[id].disabled() || slices.Contains(current[id].servingNodes(), nodes[0]) {
 			continue
 		}
-		home := Home{t.before.Resources[t.before.Top(r.Index)].ID, nodes[0], r.Promotable}
+		home := Home{Resource: w.before.Resources[w.before.Top(r.Index)].ID, Node: nodes[0], Promoted: r.Promotable}
 		if !slices.Contains(homes, home) {
 			homes = append(homes, home)
 		}
@@ -247,12 +260,12 @@ func (t *Trip) Away(ctx context.Context, src *source.Source) (homes []Home, _ er
 }
 
 // AwaitHome waits until all services are back, and returns an error that names those that are not.
-func (t *Trip) AwaitHome(ctx context.Context, src *source.Source) error {
+func (w *MoveWatch) AwaitHome(ctx context.Context, src *source.Source) error {
 	if err := Idle(ctx, src); err != nil {
 		return err
 	}
 	for began := time.Now(); ; {
-		away, err := t.Away(ctx, src)
+		away, err := w.NotHome(ctx, src)
 		if err != nil || away == nil {
 			return err
 		}

@@ -13,7 +13,8 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file waits until a node's copies of the data have caught up.
+// This file waits until a node's copies of the data (DRBD mirrors and database replicas) have caught up, so that
+// services can move there. A [readiness.Backlog] describes one copy that has not.
 
 const (
 	// stallTimeout ends a wait in which nothing is being copied, and nothing changes.
@@ -26,24 +27,28 @@ const (
 // AwaitData waits until a node is online, and its mirrors and replicas could take over. It passes lines of progress
 // to report. The error has exit status 113 if waiting does not help.
 func AwaitData(ctx context.Context, src *source.Source, node string, report func(string)) error {
-	var state, reported string
+	var state, reported string // the current description of the backlog, and the last line of progress
 	var changedAt, reportedAt time.Time
 	for {
-		b, isBehind, err := firstBacklog(ctx, src, node)
-		if err != nil || !isBehind {
-			if err == nil && reported != "" {
-				report(node + " has caught up")
-			}
+		backlog, isBehind, err := worstBacklog(ctx, src, node)
+		if err != nil {
 			return err
 		}
-		if now := describe(b, node); now != state || b.Prospect == readiness.Copying {
+		if !isBehind {
+			if reported != "" {
+				report(node + " has caught up")
+			}
+			return nil
+		}
+		if now := describe(backlog, node); now != state || backlog.Prospect == readiness.Copying {
 			state, changedAt = now, time.Now()
 		}
-		if b.Prospect == readiness.Hopeless || time.Since(changedAt) > stallTimeout {
+		if backlog.Prospect == readiness.Hopeless || time.Since(changedAt) > stallTimeout {
 			return exit.Errorf(exit.Unsatisfied, `%s is not ready to take over: %s; see "crm health"`, node, state)
 		}
 		if time.Since(reportedAt) >= progressInterval {
-			if line := state + amountLeft(ctx, b); line != reported || time.Since(reportedAt) >= remindInterval {
+			line := state + amountLeft(ctx, backlog)
+			if line != reported || time.Since(reportedAt) >= remindInterval {
 				report("waiting for " + line)
 				reported, reportedAt = line, time.Now()
 			}
@@ -54,8 +59,8 @@ func AwaitData(ctx context.Context, src *source.Source, node string, report func
 	}
 }
 
-// firstBacklog prefers one that is hopeless. That of a node that is offline has no resource.
-func firstBacklog(ctx context.Context, src *source.Source, node string) (_ readiness.Backlog, found bool, _ error) {
+// worstBacklog returns the node's backlog that is least likely to end. For an offline node, it has no Resource.
+func worstBacklog(ctx context.Context, src *source.Source, node string) (_ readiness.Backlog, found bool, _ error) {
 	s, err := idleStatus(ctx, src)
 	if err != nil {
 		return readiness.Backlog{}, false, err

@@ -27,13 +27,16 @@ import (
 
 func mirrorCommand() *shell.Command {
 	return &shell.Command{
-		Name: "mirror", Args: "protect NAME [NODE…] | accept-loss NAME [--yes]", Min: 2, Max: -1, Changes: true, Run: clusterMirror,
+		Name: "mirror", Args: "protect NAME [NODE…] | accept-loss NAME [--yes]",
+		Min: 2, Max: -1, Changes: true, Run: clusterMirror,
 		Short:    "Protect a DRBD mirror, or go on with a disk that lacks its peer's last writes",
 		Complete: shell.ByPosition(shell.Words("protect", "accept-loss"), shell.Words()),
 		Flags:    func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
 		Long: "NAME is the DRBD resource. " +
-			"protect adds a generated shared secret and a verify-alg to its file on all nodes, or on the given ones, without disconnecting it; templates do that themselves. " +
-			"accept-loss promotes the remaining disk after the node with the newest data has been confirmed off, and first says from when writes are lost.",
+			"protect adds a generated shared secret and a verify-alg to its file on all nodes, or on the given ones, " +
+			"without disconnecting it; templates do that themselves. " +
+			"accept-loss promotes the remaining disk after the node with the newest data has been confirmed off, " +
+			"and first says from when writes are lost.",
 		Example: "crm cluster mirror protect r0\ncrm cluster mirror accept-loss site",
 	}
 }
@@ -53,6 +56,7 @@ func clusterMirror(ctx context.Context, c *shell.Call) error {
 	return acceptLoss(ctx, c, name)
 }
 
+// protectMirror gives a DRBD resource a shared secret and a verify-alg, on the given nodes or else on all.
 func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []string) error {
 	client, err := c.Source.Client()
 	if err != nil {
@@ -72,27 +76,32 @@ func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []stri
 		}
 	}
 	if c.DryRun() {
-		c.IO.Printf("The mirror %s would get a shared secret and a verify-alg on %s, unless it has them.\n", name, strings.Join(nodes, " and "))
+		c.IO.Printf("The mirror %s would get a shared secret and a verify-alg on %s, unless it has them.\n",
+			name, strings.Join(nodes, " and "))
 		return nil
 	}
 	machines := fencesetup.Client{API: client}
-	release, err := machines.Lock(ctx, slices.Sorted(slices.Values(nodes)), func() { c.Info("waiting for another change of the mirror or the fencing to finish") })
+	noteWaiting := func() { c.Info("waiting for another change of the mirror or the fencing to finish") }
+	release, err := machines.Lock(ctx, slices.Sorted(slices.Values(nodes)), noteWaiting)
 	if err != nil {
 		return source.WithExitCode(err)
 	}
 	defer release()
 	protected, err := fencesetup.Protect(ctx, machines, nodes, mirrorParameters(doc, name, c.Now()))
-	if errors.Is(err, previous.ErrUnknownRequest) { // an update of a site must go on; that of the other machine repeats the command
+	if errors.Is(err, previous.ErrUnknownRequest) {
+		// A node runs an older release. That must not fail the update of a site, which repeats this command later.
 		c.Warn("the mirror %s is not protected yet, because %v; repeat this after its upgrade", name, err)
 		return nil
 	}
 	if err == nil {
-		c.IO.Printf("The mirror %s has a shared secret on %s, and its disks can be compared.\n", name, strings.Join(protected, " and "))
+		c.IO.Printf("The mirror %s has a shared secret on %s, and its disks can be compared.\n",
+			name, strings.Join(protected, " and "))
 	}
 	return err
 }
 
-// mirrorParameters returns those of the primitive that manages a DRBD resource. A template protects a mirror before it has one.
+// mirrorParameters returns those of the primitive that manages a DRBD resource.
+// A template protects a mirror before it has one.
 func mirrorParameters(doc *cib.CIB, name string, now time.Time) map[string]string {
 	view := effective.Read(doc.Root(), now)
 	for _, r := range view.Resources() {
@@ -103,15 +112,20 @@ func mirrorParameters(doc *cib.CIB, name string, now time.Time) map[string]strin
 	return map[string]string{"drbd_resource": name}
 }
 
-// acceptLoss has the agent force the promotion of the remaining disk. It takes DRBD's constraint for that disk first. The cluster
-// refuses that change until the peer is proven off, and the constraint keeps the peer's disk from being promoted when it returns.
+// acceptLoss has the remaining disk of a mirror promoted, although it may lack the last writes of a peer that is gone.
+// After the user has confirmed that, it takes two steps, whose order matters:
+//
+//  1. It moves the hold to the remaining disk. The hold is DRBD's location constraint that lets only one node be
+//     promoted. The cluster refuses that change until the peer is proven off.
+//  2. It tells the agent to force the promotion.
 func acceptLoss(ctx context.Context, c *shell.Call, name string) error {
 	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
 	if c.Source.PairWaits(ctx) {
-		return exit.Errorf(exit.Unsafe, `nothing was changed: the other node may still be running; power it off, and run "stonith_admin --confirm NODE" first`)
+		return exit.Errorf(exit.Unsafe, `nothing was changed: the other node may still be running; `+
+			`power it off, and run "stonith_admin --confirm NODE" first`)
 	}
 	doc, err := c.Source.Read(ctx)
 	if err != nil {
@@ -121,23 +135,20 @@ func acceptLoss(ctx context.Context, c *shell.Call, name string) error {
 	if err != nil {
 		return err
 	}
-	c.IO.Printf("Whatever the other machine has written to the mirror %s since %s will be lost.\n", name, readiness.Moment(disk.Apart))
+	c.IO.Printf("Whatever the other machine has written to the mirror %s since %s will be lost.\n",
+		name, readiness.Moment(disk.Apart))
 	if c.DryRun() {
 		return nil
 	}
 	if err := c.Confirm(ctx, "Go on with the disk of "+disk.Node+" (y/n)? "); err != nil {
 		return err
 	}
-	version, hold := doc.Version(), pair.NewHold(name, mirror.Clone, disk.Node)
-	change := source.Change{Expect: &version, Client: "crm", Comment: fmt.Sprintf("%s: the writes since %s are given up", name, readiness.Moment(disk.Apart))}
-	if mirror.Holder != "" {
-		change.Ops = []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", hold.ID)}}
-	}
-	change.Ops = append(change.Ops, cib.Op{Kind: cib.OpCreate, Section: "constraints", Data: hold.Element()})
-	if _, _, err := c.Source.Write(ctx, change); err != nil {
+	if err := moveHold(ctx, c, doc, mirror, disk); err != nil {
 		return err
 	}
-	since, score, atOnce := disk.Apart.Format(time.RFC3339), "1", api.Millis(0) // the agent would set a score only at its next monitor
+	since := disk.Apart.Format(time.RFC3339)
+	score := "1" // the agent would set a score only at its next monitor
+	atOnce := api.Millis(0)
 	for _, update := range []api.AttrUpdate{
 		{Node: disk.Node, Name: resources.MirrorLossAccepted.Attribute(name), Value: &since, Dampen: &atOnce},
 		{Node: disk.Node, Name: mirror.ScoreAttribute(), Value: &score, Dampen: &atOnce},
@@ -146,20 +157,40 @@ func acceptLoss(ctx context.Context, c *shell.Call, name string) error {
 			return source.WithExitCode(err)
 		}
 	}
-	c.IO.Printf(`The cluster now promotes the disk of %s. If the other machine returns, see "Repair a split brain" in the manual.`+"\n", disk.Node)
+	c.IO.Printf("The cluster now promotes the disk of %s. "+
+		`If the other machine returns, see "Repair a split brain" in the manual.`+"\n", disk.Node)
 	return nil
+}
+
+// moveHold lets only the node of disk be promoted, also after the peer has returned. It fails if the configuration has
+// changed since doc was read.
+func moveHold(ctx context.Context, c *shell.Call, doc *cib.CIB, mirror readiness.Mirror, disk readiness.Disk) error {
+	version, hold := doc.Version(), pair.NewHold(mirror.Name, mirror.Clone, disk.Node)
+	change := source.Change{
+		Expect: &version, Client: "crm",
+		Comment: fmt.Sprintf("%s: the writes since %s are given up", mirror.Name, readiness.Moment(disk.Apart)),
+	}
+	if mirror.Holder != "" {
+		oldHold := cib.New("rsc_location", "id", hold.ID)
+		change.Ops = []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: oldHold}}
+	}
+	change.Ops = append(change.Ops, cib.Op{Kind: cib.OpCreate, Section: "constraints", Data: hold.Element()})
+	_, _, err := c.Source.Write(ctx, change)
+	return err
 }
 
 // remainingDisk returns the disk whose promotion only an administrator can allow.
 func remainingDisk(all []readiness.Mirror, name string) (m readiness.Mirror, d readiness.Disk, _ error) {
 	at := slices.IndexFunc(all, func(m readiness.Mirror) bool { return m.Name == name })
 	if at < 0 {
-		return m, d, exit.Errorf(exit.NoSuch, `nothing was changed: no DRBD resource named %s is running; "drbdadm status" lists them`, name)
+		return m, d, exit.Errorf(exit.NoSuch, `nothing was changed: no DRBD resource named %s is running; `+
+			`"drbdadm status" lists them`, name)
 	}
 	m = all[at]
 	for _, d := range m.Disks {
 		if d.Promoted || m.MayPromote(d) {
-			return m, d, exit.Errorf(exit.Unsatisfied, "nothing was changed: the disk of %s can be promoted as it is", d.Node)
+			return m, d, exit.Errorf(exit.Unsatisfied,
+				"nothing was changed: the disk of %s can be promoted as it is", d.Node)
 		}
 	}
 	switch {
