@@ -11,8 +11,8 @@ import (
 )
 
 // This file writes the merged files ([plan]) as cluster objects. Each unit (a VRRP instance, or a sync group of them) becomes
-// a resource group with its IPVS director and its addresses, and the VRRP priorities become location scores. p.nodes is nil if
-// the user did not say which node each file is from; then no setting can be kept per node.
+// a resource group with its IPVS director and its addresses, and the VRRP priorities become location scores. Settings
+// can differ between nodes only if the user has said which node each file is from; see [plan.hasPerNodeFiles].
 
 // assemble writes the whole configuration. A group's director starts before its addresses, so that no client's packet
 // arrives before the IPVS table is ready.
@@ -42,7 +42,7 @@ func (p *plan) defineStandaloneDirector(c *importer.Config, d importer.Director)
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
 	where := "the director runs on only one node of the cluster; to run a director on each node that a file came from, pass the files as NODE=FILE"
-	if p.nodes != nil {
+	if p.hasPerNodeFiles() {
 		names := map[string]bool{}
 		for _, v := range d.Services {
 			names[v.Name()] = true
@@ -80,7 +80,7 @@ func (p *plan) defineUnit(c *importer.Config, u *unit, factor int) {
 		members, followers = append(members, shared...), append(followers, partial...)
 	}
 	for _, m := range u.members {
-		followers = append(followers, p.routes(c, u, m)...)
+		followers = append(followers, p.defineRoutes(c, u, m)...)
 	}
 	if len(members)+len(followers) == 0 && !p.neededForScripts(u) {
 		return
@@ -124,7 +124,7 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, partia
 				all = append(all, merged{a, map[string]string{}, &member{}})
 			}
 			first := all[k]
-			if _, twice := first.on[i.node]; twice && first.at != a.at && p.nodes != nil {
+			if _, twice := first.on[i.node]; twice && first.at != a.at && p.hasPerNodeFiles() {
 				p.report.Changed(a.at, "%s is already defined (%s): the first definition is used", a.ip, first.at)
 				continue
 			}
@@ -165,14 +165,14 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, partia
 // onAllMachines reports whether every machine of a unit has one of the instances in m.
 func (p *plan) onAllMachines(m *member, u *unit) bool {
 	return !slices.ContainsFunc(u.members[0].instances, func(i *instance) bool {
-		return m.in(i.site) == nil && (p.nodes == nil || !slices.Contains(m.nodes(), i.node))
+		return m.in(i.site) == nil && (!p.hasPerNodeFiles() || !slices.Contains(m.nodes(), i.node))
 	})
 }
 
 // restrictAddress keeps an address on the nodes whose files list it. Other nodes may lack its device, so they do not probe it.
 func (p *plan) restrictAddress(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
-	if p.nodes == nil {
+	if !p.hasPerNodeFiles() {
 		p.report.Changed(at, "this address appears in only some of the files, but it will now follow the other addresses to any node. To keep it on its original node, pass the files as NODE=FILE")
 		return
 	}
@@ -186,7 +186,7 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	first := on[m.instances[0].node]
 	same := true
 	for _, i := range m.instances {
-		if i.device.text != m.instances[0].device.text && p.nodes == nil {
+		if i.device.text != m.instances[0].device.text && !p.hasPerNodeFiles() {
 			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", m.instances[0].at)
 			p.report.Changed(m.instances[0].device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", i.at)
 			return nil
@@ -213,7 +213,7 @@ func (p *plan) param(name string, values map[string]string, nodes []string) []st
 	switch {
 	case len(values) == 0 || len(nodes) == 0:
 		return nil
-	case p.nodes == nil || !slices.ContainsFunc(nodes, func(n string) bool { return values[n] != values[nodes[0]] }):
+	case !p.hasPerNodeFiles() || !slices.ContainsFunc(nodes, func(n string) bool { return values[n] != values[nodes[0]] }):
 		value := cmp.Or(values[nodes[0]], slices.Min(slices.Collect(maps.Values(values))))
 		return []string{importer.Break, "params", importer.Set(name, value)}
 	}
@@ -250,7 +250,7 @@ func (p *plan) factor() int {
 func (p *plan) definePriorities(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
 	leading := u.members[0].instances // the whole group uses the priorities of its first virtual router
 	lowest := factor * slices.MinFunc(leading, func(a, b *instance) int { return cmp.Compare(a.score, b.score) }).score
-	if p.nodes == nil {
+	if !p.hasPerNodeFiles() {
 		lowest = 0
 	}
 	for _, t := range tracks {
@@ -260,7 +260,7 @@ func (p *plan) definePriorities(c *importer.Config, u *unit, group string, facto
 	if lowest < 1 && slices.ContainsFunc(tracks, func(t tracked) bool { return t.cost() > 0 }) {
 		lift = 1 - lowest
 	}
-	if p.nodes == nil && lift > 0 {
+	if !p.hasPerNodeFiles() && lift > 0 {
 		c.Define(importer.Object{Kind: "location", ID: group + "-anywhere", Words: []string{group, "rule", fmt.Sprintf("%d:", lift), "defined", "#uname"}})
 	}
 	for _, m := range u.members {

@@ -78,7 +78,7 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 		params["excluded"] = union(strings.Fields(params["excluded"] + " " + v.common["excluded"].text))
 		byNode["nic"][i.node], byNode["source"][i.node] = i.device.text, v.source.text
 		peers = append(peers, v.peers...)
-		if v.source.text != "" && p.nodes == nil {
+		if v.source.text != "" && !p.hasPerNodeFiles() {
 			p.report.Changed(v.source.at, "the source address is left out, because the import cannot tell which node this file came from: pass the files as NODE=FILE")
 		}
 	}
@@ -104,7 +104,7 @@ func (p *plan) defineVRRP(c *importer.Config, m *member) {
 	for _, name := range []string{"nic", "source"} {
 		maps.DeleteFunc(byNode[name], func(_, value string) bool { return value == "" })
 		differs := func(value string) bool { return value != params[name] }
-		if p.nodes != nil && slices.ContainsFunc(slices.Collect(maps.Values(byNode[name])), differs) {
+		if p.hasPerNodeFiles() && slices.ContainsFunc(slices.Collect(maps.Values(byNode[name])), differs) {
 			perNode = append(perNode, importer.PerNode(name, byNode[name])...)
 			delete(params, name)
 		}

@@ -7,10 +7,16 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// This file imports local_address_group, an extension of keepalived for kernels with the FULLNAT patch. The system
-// still configures these source addresses itself, so they do not become resources.
+// This file imports local_address_group, an extension of keepalived for kernels with the FULLNAT patch. With FULLNAT,
+// a director (load balancer) forwards each connection from one of its own "local addresses":
+//
+//	local_address_group pool { 10.0.0.5-6 }
+//	virtual_server ... { laddr_group_name pool }    becomes    virtual ... local=10.0.0.5,10.0.0.6
+//
+// The system still configures these addresses itself, so they do not become resources.
 
-// localGroup returns the key of a local_address_group in translator.addresses, which also holds the virtual_server_groups.
+// localGroup returns the key of a local_address_group in translator.addresses,
+// which also holds the virtual_server_groups.
 func localGroup(name string) string { return "local_address_group " + name }
 
 // localAddresses turns laddr_group_name into the director's option local=ADDR,ADDR,…, which lists the source addresses.
@@ -21,37 +27,44 @@ func (t *translator) localAddresses(s *statement, v *virtual) {
 		return
 	}
 	var pool []string
-	for _, l := range lines {
-		first, last, err := addressRange(l.keyword())
+	for _, line := range lines {
+		first, last, err := addressRange(line.keyword())
 		if err != nil {
-			t.unsupported(l, "%v", err)
+			t.unsupported(line, "%v", err)
 			continue
 		}
 		for a := first; a.IsValid() && !last.Less(a) && len(pool) < maxRange; a = a.Next() {
 			pool = append(pool, a.String())
 		}
-		v.options = append(v.options, importer.Word{At: l.at, Text: "address", Silent: true})
+		v.markImported(line)
 	}
 	v.options = v.options.With(importer.Word{At: s.at, Text: "local=" + strings.Join(pool, ",")})
-	t.report.Changed(s.at, "each director uses only the local addresses that are on its own interfaces; without the TOA module, real servers will no longer see the client's address")
+	t.report.Changed(s.at, "each director uses only the local addresses that are on its own interfaces; "+
+		"without the TOA module, real servers will no longer see the client's address")
+}
+
+// markImported makes the report count a line of the group as imported. It adds a word that is never written.
+func (v *virtual) markImported(line *statement) {
+	v.options = append(v.options, importer.Word{At: line.at, Text: "address", Silent: true})
 }
 
 // sharePools gives each service the local addresses from all files, because all directors now share one configuration.
 func sharePools(sites []*site) {
-	options := map[string][]*importer.Word{}
-	for _, s := range sites {
-		for _, v := range s.services {
-			if i := v.Lines[0].Option("local"); i >= 0 {
-				options[v.Name()] = append(options[v.Name()], &v.Lines[0][i])
+	localOptions := map[string][]*importer.Word{} // by service: its word local=... in each file, to be changed in place
+	for _, file := range sites {
+		for _, service := range file.services {
+			virtualLine := service.Lines[0]
+			if i := virtualLine.Option("local"); i >= 0 {
+				localOptions[service.Name()] = append(localOptions[service.Name()], &virtualLine[i])
 			}
 		}
 	}
-	for _, words := range options {
+	for _, words := range localOptions {
 		var pool []string
 		for _, w := range words {
-			for part := range strings.SplitSeq(strings.TrimPrefix(w.Text, "local="), ",") {
-				if !slices.Contains(pool, part) {
-					pool = append(pool, part)
+			for address := range strings.SplitSeq(strings.TrimPrefix(w.Text, "local="), ",") {
+				if !slices.Contains(pool, address) {
+					pool = append(pool, address)
 				}
 			}
 		}
@@ -63,5 +76,6 @@ func sharePools(sites []*site) {
 
 // changesPort reports whether a forwarding method can send to another port than the service's.
 func changesPort(method importer.Statement) bool {
-	return method[0].Text == "forward=masq" || method[0].Text == "forward=fullnat"
+	forward := method[0].Text
+	return forward == "forward=masq" || forward == "forward=fullnat"
 }

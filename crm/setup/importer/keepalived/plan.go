@@ -59,6 +59,9 @@ type plan struct {
 	equalLines [][2]importer.Place // pairs of equal lines in two files, which get the same outcome
 }
 
+// hasPerNodeFiles reports whether every file was passed as NODE=FILE, so that settings can differ between nodes.
+func (p *plan) hasPerNodeFiles() bool { return p.nodes != nil }
+
 // member is one virtual router: an instance, with its counterparts in the other files.
 type member struct {
 	name      string
@@ -179,7 +182,7 @@ func (p *plan) sortMembers(u *unit) {
 	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.instances) - len(a.instances) })
 	for _, m := range u.members[1:] {
 		for _, i := range m.instances {
-			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
+			if p.hasPerNodeFiles() && !slices.Contains(u.nodes(), i.node) {
 				p.report.Unsupported(i.at, "this instance fails over together with the instance %s, which is missing from node %s's file. As a result, neither instance can run on that node. Define the same sync group in all files", u.members[0].name, i.node)
 			}
 		}
@@ -291,14 +294,14 @@ func (p *plan) sync(u *unit) importer.Sync {
 		switch {
 		case !same:
 			p.report.Unsupported(d.At, "this setting differs from the one at %s, which is used instead", found.At)
-		case p.nodes == nil && d.Interface != found.Interface:
+		case !p.hasPerNodeFiles() && d.Interface != found.Interface:
 			p.report.Unsupported(d.At, "this line's interface is not used, because the line at %s names a different one (%s); pass the files as NODE=FILE to keep both", found.At, found.Interface)
 		default:
 			p.report.Changed(d.At, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
 		}
 	}
 	for _, device := range devices {
-		if device != found.Interface && p.nodes != nil {
+		if device != found.Interface && p.hasPerNodeFiles() {
 			found.NodeInterfaces = devices
 		}
 	}

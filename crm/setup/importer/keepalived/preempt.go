@@ -48,7 +48,7 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 	instances := u.members[0].instances
 	contenders := instances // the instances whose priority can ever exceed the master's
 	hasWeights := slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight != 0 })
-	if p.nodes == nil || !hasWeights {
+	if !p.hasPerNodeFiles() || !hasWeights {
 		contenders = []*instance{slices.MaxFunc(instances, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })}
 	}
 	preempts := func(i *instance) bool { return i.noPreempt == setting{} }

@@ -9,24 +9,31 @@ import (
 	"systole/crm/setup/importer"
 )
 
-// This file translates virtual_routes. Each node gets the routes of its own file. An option that the Route agent lacks
-// is left out, unless it changes where packets go; then the whole route is left out.
+// This file translates keepalived's virtual_routes into resources of the Route agent, in two passes: parseRoutes reads
+// each file, and defineRoutes merges the files of all nodes. Each node gets the routes of its own file.
+//
+// An option that the agent lacks is left out, unless it changes where packets go; then the whole route is left out.
 
-// route is a line of virtual_routes.
+// route is a line of virtual_routes. Its texts are the Route agent's parameters, and are "" if they are not set.
 type route struct {
-	at                                                          importer.Place
-	destination, gateway, device, source, table, metric, onlink string
-	untracked                                                   bool // no_track
+	at                                   importer.Place
+	destination, gateway, device, source string
+	table, metric, onlink                string
+	untracked                            bool // no_track
 }
 
 // unsupportedRouteWords are the keywords of routes that do not simply lead to a gateway or a device.
-var unsupportedRouteWords = []string{"blackhole", "unreachable", "prohibit", "throw", "local", "broadcast", "multicast", "anycast", "nat", "nexthop", "encap", "tos", "dsfield", "from"}
+var unsupportedRouteWords = []string{
+	"blackhole", "unreachable", "prohibit", "throw", "local", "broadcast", "multicast", "anycast", "nat",
+	"nexthop", "encap", "tos", "dsfield", "from",
+}
 
-func (t *translator) routes(s *statement, i *instance) {
+// parseRoutes adds the routes of a virtual_routes block to its VRRP instance.
+func (t *translator) parseRoutes(s *statement, i *instance) {
 	t.report.Comment(s.at)
 	for _, line := range s.block {
 		t.markRead(line)
-		r, problem := t.route(line)
+		r, problem := t.parseRoute(line)
 		problem = cmp.Or(problem, r.problem())
 		if problem != "" {
 			t.unsupported(line, "%s", problem)
@@ -36,26 +43,30 @@ func (t *translator) routes(s *statement, i *instance) {
 	}
 }
 
-// route reads a line such as `192.0.2.0/24 via 10.0.0.1 dev eth0 src 10.0.0.5 table 100`.
-func (t *translator) route(s *statement) (r route, problem string) {
+// parseRoute reads a line such as `192.0.2.0/24 via 10.0.0.1 dev eth0 src 10.0.0.5 table 100`.
+func (t *translator) parseRoute(s *statement) (r route, problem string) {
 	r.at = s.at
 	var ignored string
-	values := map[string]*string{
-		"to": &r.destination, "via": &r.gateway, "gw": &r.gateway, "dev": &r.device, "oif": &r.device, "src": &r.source, "table": &r.table,
-		"metric": &r.metric, "preference": &r.metric, "priority": &r.metric,
-		"scope": &ignored, "protocol": &ignored, "proto": &ignored, "track_group": &ignored, // they do not change where packets go
+	values := map[string]*string{ // by keyword: where its value goes
+		"to": &r.destination, "via": &r.gateway, "gw": &r.gateway, "dev": &r.device, "oif": &r.device,
+		"src": &r.source, "table": &r.table, "metric": &r.metric, "preference": &r.metric, "priority": &r.metric,
+		// These do not change where packets go.
+		"scope": &ignored, "protocol": &ignored, "proto": &ignored, "track_group": &ignored,
 	}
-	words := slices.DeleteFunc(append([]string{s.keyword()}, s.args()...), func(w string) bool { return w == "unicast" || w == "inet" || w == "inet6" })
+	isImplied := func(w string) bool { return w == "unicast" || w == "inet" || w == "inet6" }
+	words := slices.DeleteFunc(append([]string{s.keyword()}, s.args()...), isImplied)
+	isBareDestination := func(w string) bool { return r.destination == "" && isDestination(w) } // without "to"
 	isKnown := func(w string) bool {
 		isKeyword := values[w] != nil || w == "onlink" || w == "no_track" || slices.Contains(unsupportedRouteWords, w)
-		return isKeyword || r.destination == "" && isDestination(w)
+		return isKeyword || isBareDestination(w)
 	}
 	for len(words) > 0 {
 		name := words[0]
 		words = words[1:]
 		switch {
 		case slices.Contains(unsupportedRouteWords, name):
-			return r, "the Route agent does not support routes with " + name + ": set the route in the system's network configuration"
+			return r, "the Route agent does not support routes with " + name +
+				": set the route in the system's network configuration"
 		case name == "onlink":
 			r.onlink = "true"
 		case name == "no_track":
@@ -64,7 +75,7 @@ func (t *translator) route(s *statement) (r route, problem string) {
 			return r, name + " has no value"
 		case values[name] != nil:
 			*values[name], words = words[0], words[1:]
-		case r.destination == "" && isDestination(name):
+		case isBareDestination(name):
 			r.destination = name
 		default:
 			for len(words) > 0 && !isKnown(words[0]) { // skip the unknown option's arguments
@@ -81,7 +92,10 @@ func (t *translator) route(s *statement) (r route, problem string) {
 
 // problem returns why the Route agent would refuse the route, or "".
 func (r route) problem() string {
-	isCount := func(s string) bool { _, err := strconv.ParseUint(s, 10, 31); return s == "" || err == nil }
+	isUnsetOrNumber := func(s string) bool {
+		_, err := strconv.ParseUint(s, 10, 31)
+		return s == "" || err == nil
+	}
 	switch {
 	case !isDestination(r.destination):
 		return "the route has no destination"
@@ -89,9 +103,10 @@ func (r route) problem() string {
 		return "the route has neither \"via\" nor \"dev\""
 	case r.gateway != "" && !isAddress(r.gateway), r.source != "" && !isAddress(r.source):
 		return "the values of \"via\" and \"src\" must be addresses"
-	case !isCount(r.table) && !slices.Contains([]string{"main", "local", "default"}, r.table):
-		return "the routing table must be given by number, not by name: look up the number in /etc/iproute2/rt_tables"
-	case !isCount(r.metric):
+	case !isUnsetOrNumber(r.table) && !slices.Contains([]string{"main", "local", "default"}, r.table):
+		return "the routing table must be given by number, not by name: " +
+			"look up the number in /etc/iproute2/rt_tables"
+	case !isUnsetOrNumber(r.metric):
 		return "the metric must be a number"
 	case r.onlink != "" && (r.gateway == "" || r.device == ""):
 		return "\"onlink\" needs both \"via\" and \"dev\""
@@ -109,34 +124,37 @@ func isDestination(s string) bool {
 	return err == nil || isAddress(s) || s == "default" || s == "default6"
 }
 
-// routes defines a virtual router's routes, and returns their IDs. The files' routes to one destination become one resource.
-func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
+// defineRoutes defines a virtual router's routes, and returns their IDs.
+// The files' routes to one destination become one resource.
+func (p *plan) defineRoutes(cfg *importer.Config, group *unit, router *member) (ids []string) {
 	type key struct {
 		destination, table string
 		nth                int // tells apart several routes to the same destination in one file
 	}
 	var order []key
-	all := map[key]map[string]route{} // by node
-	for _, i := range m.instances {
+	all := map[key]map[string]route{}           // for each key, the route by node
+	for _, instance := range router.instances { // one for each file
 		seen := map[key]int{}
-		for _, r := range i.routes {
-			k := key{r.destination, r.table, 0}
+		for _, r := range instance.routes {
+			k := key{destination: r.destination, table: r.table}
 			seen[k]++
 			k.nth = seen[k]
 			if all[k] == nil {
 				order, all[k] = append(order, k), map[string]route{}
 			}
-			switch first, twice := all[k][i.node]; {
-			case !twice:
-				all[k][i.node] = r
+			// Files that were passed without NODE= all have the node "", so the first of them wins.
+			switch first, isDefined := all[k][instance.node]; {
+			case !isDefined:
+				all[k][instance.node] = r
 			case !r.equals(first):
-				p.report.Changed(r.at, "this route differs from the route at %s, which is used instead; pass the files as NODE=FILE to keep both", first.at)
+				p.report.Changed(r.at, "this route differs from the route at %s, which is used instead; "+
+					"pass the files as NODE=FILE to keep both", first.at)
 			}
 			p.report.Taken(r.at)
 		}
 	}
 	for _, k := range order {
-		ids = append(ids, c.Define(p.routeObject(u, k.destination, all[k])))
+		ids = append(ids, cfg.Define(p.routeObject(group, k.destination, all[k])))
 	}
 	return ids
 }
@@ -148,22 +166,26 @@ func attach(c *importer.Config, group string, followers []string) {
 		c.Define(importer.Object{Kind: "colocation", ID: id + "-with-" + group, Words: []string{"inf:", id, group}})
 		c.Define(importer.Object{Kind: "order", ID: id + "-after-" + group, Words: []string{"Mandatory:", group, id}})
 		if n > 0 {
-			c.Define(importer.Object{Kind: "order", ID: id + "-in-turn", Words: []string{"Optional:", followers[n-1], id}})
+			afterPrevious := []string{"Optional:", followers[n-1], id}
+			c.Define(importer.Object{Kind: "order", ID: id + "-in-turn", Words: afterPrevious})
 		}
 	}
 }
 
 // routeObject returns the primitive for a route, given by node. It is not critical: if it fails, the addresses stay.
-func (p *plan) routeObject(u *unit, destination string, byNode map[string]route) importer.Object {
-	nodesWithRoute := slices.DeleteFunc(u.nodes(), func(node string) bool { _, ok := byNode[node]; return !ok })
+func (p *plan) routeObject(group *unit, destination string, byNode map[string]route) importer.Object {
+	nodesWithRoute := slices.DeleteFunc(group.nodes(), func(node string) bool { _, ok := byNode[node]; return !ok })
 	words := []string{importer.Set("destination", destination)}
 	for _, param := range []struct {
 		name string
 		of   func(route) string
 	}{
-		{"gateway", func(r route) string { return r.gateway }}, {"device", func(r route) string { return r.device }},
-		{"source", func(r route) string { return r.source }}, {"table", func(r route) string { return r.table }},
-		{"metric", func(r route) string { return r.metric }}, {"onlink", func(r route) string { return r.onlink }},
+		{"gateway", func(r route) string { return r.gateway }},
+		{"device", func(r route) string { return r.device }},
+		{"source", func(r route) string { return r.source }},
+		{"table", func(r route) string { return r.table }},
+		{"metric", func(r route) string { return r.metric }},
+		{"onlink", func(r route) string { return r.onlink }},
 	} {
 		values := map[string]string{}
 		for node, r := range byNode {
@@ -173,13 +195,15 @@ func (p *plan) routeObject(u *unit, destination string, byNode map[string]route)
 		}
 		words = append(words, p.param(param.name, values, nodesWithRoute)...)
 	}
-	skips := map[string]string{}
-	for _, node := range u.nodes() {
-		if !slices.Contains(nodesWithRoute, node) && p.nodes != nil {
+	skips := map[string]string{} // a node whose file lacks the route gets skip=true
+	for _, node := range group.nodes() {
+		if !slices.Contains(nodesWithRoute, node) && p.hasPerNodeFiles() {
 			skips[node] = "true"
 		}
 	}
 	words = mergeParams(append(words, importer.PerNode("skip", skips)...))
-	return importer.Object{Kind: "primitive", ID: u.name + "-route", Words: slices.Concat([]string{"ocf:systole:Route"}, words,
-		[]string{importer.Break, "meta", "critical=false", retry, importer.Break, "op monitor", "interval=10s", "timeout=20s"})}
+	words = slices.Concat([]string{"ocf:systole:Route"}, words,
+		[]string{importer.Break, "meta", "critical=false", retry},
+		[]string{importer.Break, "op monitor", "interval=10s", "timeout=20s"})
+	return importer.Object{Kind: "primitive", ID: group.name + "-route", Words: words}
 }

@@ -109,7 +109,7 @@ func instanceKeywords(i *instance) keywords {
 		}),
 		"virtual_ipaddress":          func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_ipaddress_excluded": func(t *translator, s *statement) { t.addressBlock(s, i) },
-		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
+		"virtual_routes":             func(t *translator, s *statement) { t.parseRoutes(s, i) },
 		"virtual_rules":              noteUnsupported("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
 		"virtual_router_id": func(t *translator, s *statement) {
 			t.needless(s, noVRRP)

@@ -44,7 +44,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 			for _, t := range i.tracks {
 				inAllFiles := p.onAllMachines(m, u) && !slices.ContainsFunc(m.instances, func(j *instance) bool { return !j.needs(t.name) })
 				switch implicit := t.at == (importer.Place{}); {
-				case implicit && p.nodes == nil && !inAllFiles:
+				case implicit && !p.hasPerNodeFiles() && !inAllFiles:
 					continue // only some nodes have this device, and it is unknown which; the address still checks its own link
 				case t.weight == 0: // keepalived never ignores a track without a weight
 				case u.ignoresWeights(i.node) && t.kind == fileTrack:
@@ -115,7 +115,7 @@ func joinWithOr(conditions []condition) (out []condition) {
 
 // on restricts the condition c to some of a unit's nodes. It returns alternatives, of which one must hold.
 func (p *plan) on(u *unit, nodes []string, c ...string) (out []condition) {
-	if p.nodes == nil || !slices.ContainsFunc(u.nodes(), func(n string) bool { return !slices.Contains(nodes, n) }) {
+	if !p.hasPerNodeFiles() || !slices.ContainsFunc(u.nodes(), func(n string) bool { return !slices.Contains(nodes, n) }) {
 		return []condition{c}
 	}
 	for _, node := range nodes {
