@@ -173,7 +173,7 @@ func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
 		if status == forecast.ConditionTrue && !strings.Contains(text, "a failover may not work yet: b has not answered") {
 			t.Errorf("the unfinished check is missing in\n%s", text)
 		}
-		claims := strings.Contains(text, site.Serving)
+		claims := strings.Contains(text, site.SuccessMessage)
 		if !strings.Contains(text, want) || !strings.Contains(text, site.Afterwards) || claims != (status == forecast.ConditionTrue) {
 			t.Errorf("%s: want %q and the instructions in\n%s", status, want, text)
 		}

@@ -12,8 +12,12 @@ import (
 	"systole/crm/setup/template/lamp"
 )
 
-// This file is a machine's side of a command. A job inspects and plans again, because the jobs before it have changed
-// the cluster, and then takes only its own machine's steps.
+// This file is a machine's side of crm template. The command plans for all machines of a site, asks the owner once, and
+// then starts a job on each machine, with an [order] (rollout.go, remote.go).
+//
+// A job does not get its steps in the order. It inspects the machines and plans again, because the jobs before it have
+// changed the cluster, and then takes only its own machine's steps. Its plan may thus differ from the one that the
+// owner has seen. So it formats no disk, and copies no data, unless the confirmed plan had that very step.
 
 // work carries out an order on this machine.
 func (s *session) work(ctx context.Context, o order) error {
@@ -27,20 +31,26 @@ func (s *session) work(ctx context.Context, o order) error {
 	case template.Load:
 		return s.load(ctx, site, o)
 	}
-	isPrepared := s.Machine(s.Here).Answers != ""
+	return s.match(ctx, site, o)
+}
+
+// match updates this machine if it belongs to the running site, and then takes any steps of preparation that it lacks.
+func (s *session) match(ctx context.Context, site template.Site, o order) error {
+	isPrepared := s.Machine(s.Here).Answers != "" // a prepared machine has saved the site's settings
 	isOfSite := slices.Contains(site.Nodes.List(), s.Here) || s.Here == o.Goal.Leader
 	if s.template.Loaded(s.Cluster) && isPrepared && isOfSite {
 		err := s.update(ctx, o)
 		if err != nil || o.OnlyUpdates {
 			return err
 		}
-		if site, err = s.inspectFor(ctx, o.Goal, withoutSearch); err != nil {
+		if site, err = s.inspectFor(ctx, o.Goal, withoutSearch); err != nil { // the update has changed the machine
 			return err
 		}
 	}
 	return s.prepare(ctx, site, o)
 }
 
+// checkConsent fails if one of the steps formats or copies, and the owner has not confirmed it.
 func (o order) checkConsent(steps ...[]template.Step) error {
 	if err := o.Consents.Check(steps...); err != nil {
 		return fmt.Errorf("%w\n%w", errStateChanged, err)
@@ -58,7 +68,7 @@ func (s *session) prepare(ctx context.Context, site template.Site, o order) erro
 	if err != nil || steps == nil {
 		return err
 	}
-	if archive := archiveOf(steps); archive != "" {
+	if archive := archiveOf(steps); archive != "" { // the steps create a new WordPress site from it
 		defer os.RemoveAll(lamp.Staging)
 		if err := s.stageNewSite(ctx, site, archive); err != nil {
 			return err
@@ -67,12 +77,15 @@ func (s *session) prepare(ctx context.Context, site template.Site, o order) erro
 	return s.runWork(ctx, template.Work{Before: steps}, nil)
 }
 
-// load commits the configuration, and waits until the site has started. For a service, that is the handover.
+// load commits the configuration, and waits until the site has started. For a service that is already running
+// outside the cluster, that is the handover to the cluster.
 func (s *session) load(ctx context.Context, site template.Site, o order) error {
 	plan, err := site.Plan(s.Cluster)
 	switch {
-	case err != nil, plan.Loaded: // a site without storage is loaded as soon as its rebuild has begun
+	case err != nil:
 		return err
+	case plan.Loaded: // a site without storage is loaded as soon as its rebuild has begun
+		return nil
 	case !plan.LoadsOn(s.Here):
 		return errStateChanged
 	}
@@ -95,11 +108,12 @@ func (s *session) load(ctx context.Context, site template.Site, o order) error {
 	if err == nil && s.checkRunning(ctx, site, nil) == nil {
 		err = s.checkServedFromStorage(ctx, site)
 	}
-	// A site that starts only after a repair needs its backup too. This comes last, because the first backup removes
-	// the check's probe.
+	// The backup is scheduled even after an error, because the site may start once it is repaired. This comes last,
+	// because the first backup removes the file that checkServedFromStorage requests.
 	return errors.Join(err, s.scheduleBackup(context.WithoutCancel(ctx), site))
 }
 
+// removeHere takes this machine out of the site. The leader goes first, and deletes the resources from the cluster.
 func (s *session) removeHere(ctx context.Context, o order) error {
 	isLeader := o.Goal.Leader == s.Here
 	if !isLeader && s.template.Loaded(s.Cluster) { // this machine must not take the data

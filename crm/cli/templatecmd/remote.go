@@ -24,12 +24,17 @@ import (
 	"systole/crm/setup/template/local"
 )
 
-// This file sends orders to the jobs of other machines, and is their end too: the internal command crm template work.
+// This file runs the jobs of crm template, one for each machine that needs work. It has both ends:
+//
+//   - The command sends an [order] to a machine's daemon, and prints the [report]s that come back (runJobs).
+//   - That daemon starts the internal command "crm template work", which carries the order out (runOrder).
+//
+// The job of the command's own machine runs in the command's process. job.go has what a job does.
 
-// The tasks that are no part of a plan.
+// These tasks only help the command, and never appear in a plan.
 const (
-	readFiles template.Task = "read"    // for the preview of an update
-	takeIn    template.Task = "take-in" // see [templatejob.TakeInOrder]
+	readFiles template.Task = "read"    // return the text of some files, for the preview of an update
+	takeIn    template.Task = "take-in" // store the settings of older sites in the cluster
 )
 
 // order is all that a job gets. Both ends run the same release.
@@ -37,7 +42,7 @@ type order struct {
 	Task     template.Task    `json:"task"`
 	Template catalog.Template `json:"template,omitempty"`
 	Goal     template.Goal    `json:"goal,omitzero"`
-	// OnlyUpdates is that of the job.
+	// OnlyUpdates is true if the machine needs nothing besides its update.
 	OnlyUpdates bool `json:"only_updates,omitempty"`
 	// Consents are the steps in the confirmed plan that format or copy.
 	Consents    template.Consents    `json:"consents,omitempty"`
@@ -49,10 +54,10 @@ type order struct {
 	Files []string `json:"files,omitempty"`
 }
 
-// report is one line of a job's output. The last one has Ended.
+// report is one line of a job's output. The last one has Ended, and the job's result.
 type report struct {
-	Out string `json:"out,omitempty"`
-	Err string `json:"err,omitempty"`
+	Out string `json:"out,omitempty"` // a line for standard output
+	Err string `json:"err,omitempty"` // a line for standard error
 
 	Ended   bool              `json:"ended,omitempty"`
 	Code    exit.Code         `json:"code,omitempty"`
@@ -69,14 +74,14 @@ func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []templa
 	for _, name := range proxyVariables {
 		proxy[name] = s.IO.Getenv(name)
 	}
-	if slices.ContainsFunc(jobs, s.converts) { // a lost ssh session must not leave that half done
+	if slices.ContainsFunc(jobs, s.replacesWordPress) { // a lost ssh session must not leave that half done
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
 	}
 	for _, job := range jobs {
 		o := order{
-			Task: job.Task, Template: s.template.Name, Goal: goal, OnlyUpdates: job.OnlyUpdates, Consents: job.Consents(),
-			RemovalMode: s.removalMode(), Force: s.force, Proxy: proxy,
+			Task: job.Task, Template: s.template.Name, Goal: goal, OnlyUpdates: job.OnlyUpdates,
+			Consents: job.Consents(), RemovalMode: s.removalMode(), Force: s.force, Proxy: proxy,
 		}
 		if err := s.runJob(ctx, job.Node, o); err != nil {
 			return fmt.Errorf("on %s: %w", job.Node, err)
@@ -85,8 +90,8 @@ func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []templa
 	return nil
 }
 
-// converts reports whether a job replaces WordPress's files. No other update has work before its steps.
-func (s *session) converts(job template.Job) bool {
+// replacesWordPress reports whether a job replaces WordPress's files. No other update has work before its steps.
+func (s *session) replacesWordPress(job template.Job) bool {
 	if job.Update == nil {
 		return false
 	}
@@ -173,10 +178,12 @@ func warningIn(line []byte) string {
 }
 
 func workCommand() *shell.Command {
-	return &shell.Command{Name: templatejob.Command, Internal: true, Short: "Work for crm template on another machine", Run: runOrder}
+	return &shell.Command{
+		Name: templatejob.Command, Internal: true, Short: "Work for crm template on another machine", Run: runOrder,
+	}
 }
 
-// runOrder is the process of a job.
+// runOrder is the main function of a job's process. It turns all output into reports, including the final error.
 func runOrder(ctx context.Context, c *shell.Call) error {
 	syscall.CloseOnExec(templatejob.OrderFD)
 	syscall.CloseOnExec(templatejob.OutputFD) // a server that a step starts must not keep the job's lock
@@ -197,6 +204,7 @@ func runOrder(ctx context.Context, c *shell.Call) error {
 	return reports.Encode(last)
 }
 
+// carryOut does what the order says. The task readFiles puts its result into files.
 func (o order) carryOut(ctx context.Context, c *shell.Call, files map[string]string) (err error) {
 	if o.Task == readFiles {
 		for _, path := range o.Files {

@@ -18,19 +18,24 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file is the command's side of --apply and --update: it plans for all machines, asks once, and starts their jobs.
+// This file is the command's side of crm template --apply, --update and --remove. It plans for all machines, shows the
+// plan, asks the owner once, and then starts a job on each machine that needs one (job.go).
+//
+// The goal is the settings that the site is to have, and the rollout is the list of jobs that gets it there. A site is
+// "loaded" once its resources are in the cluster, and "lost" if they are, but all its machines are new.
 
 // apply makes all machines of the site match the given values.
 func (s *session) apply(ctx context.Context, given form.Answers) error {
-	if !s.template.Loaded(s.Cluster) && !s.template.Lost(s.Cluster) && s.task == updateSite {
+	isInCluster := s.template.Loaded(s.Cluster) || s.template.Lost(s.Cluster)
+	if s.task == updateSite && !isInCluster {
 		return exit.Errorf(exit.Unsatisfied, "%s to update; to set one up, run %s",
 			s.template.Absent(), s.template.Names().Command("--apply"))
 	}
-	goal, r, err := s.planRollout(ctx, given)
+	goal, rollout, err := s.planRollout(ctx, given)
 	if err != nil {
 		return err
 	}
-	p, err := s.previewRollout(ctx, goal, r)
+	p, err := s.previewRollout(ctx, goal, rollout)
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
@@ -39,15 +44,15 @@ func (s *session) apply(ctx context.Context, given form.Answers) error {
 	if s.onlyShows() {
 		return s.endPreview()
 	}
-	if len(r.Jobs) > 0 {
-		if goal, r, err = s.confirm(ctx, goal, r, p.question()); err != nil {
+	if len(rollout.Jobs) > 0 {
+		if goal, rollout, err = s.confirm(ctx, goal, rollout, p.question()); err != nil {
 			return err
 		}
 	}
-	if err := s.rollOut(ctx, goal, r); err != nil {
+	if err := s.rollOut(ctx, goal, rollout); err != nil {
 		return err
 	}
-	return s.conclude(api.OutlastingReloads(ctx), r)
+	return s.conclude(api.OutlastingReloads(ctx), rollout)
 }
 
 // planRollout chooses the values, inspects the machines for them, and plans.
@@ -62,23 +67,25 @@ func (s *session) planRollout(ctx context.Context, given form.Answers) (template
 		return goal, template.Rollout{}, err
 	}
 	var found []verify.Finding
-	if s.secrets, found, err = verifySite(ctx, s.Call, site.OutputOf(site.Configuration)); s.task == printSite {
+	s.secrets, found, err = verifySite(ctx, s.Call, site.OutputOf(site.Configuration))
+	if s.task == printSite {
 		s.WarnOfFindings(relevantFindings(s.Cluster, found)) // otherwise the commit prints them
 	}
 	if err != nil {
 		return goal, template.Rollout{}, err
 	}
-	r, err := s.replan(ctx, goal)
+	rollout, err := s.replan(ctx, goal)
 	if err != nil {
 		s.printValues()
 		s.printAnswers()
-		return goal, r, fmt.Errorf("%w\nnothing was changed", err)
+		return goal, rollout, fmt.Errorf("%w\nnothing was changed", err)
 	}
-	return goal, r, nil
+	return goal, rollout, nil
 }
 
 func (s *session) today() string { return s.Now().Format(time.DateOnly) }
 
+// replan inspects the machines again, and returns the jobs that they need now.
 func (s *session) replan(ctx context.Context, goal template.Goal) (template.Rollout, error) {
 	if _, err := s.inspectFor(ctx, goal, inFull); err != nil {
 		return template.Rollout{}, err
@@ -86,6 +93,7 @@ func (s *session) replan(ctx context.Context, goal template.Goal) (template.Roll
 	return goal.Rollout(s.Cluster)
 }
 
+// inFull and withoutSearch are the values for the parameter trim of inspectFor.
 func inFull(q inspect.Questions) inspect.Questions { return q }
 
 // withoutSearch leaves out the search for a service's data. It takes seconds, and only the plan's warnings need it.
@@ -108,74 +116,77 @@ func (s *session) inspectFor(
 	if site.Directors.Nodes != nil && s.template.Loaded(s.Cluster) {
 		s.DirectorStates, _ = directorstate.Ask(ctx, s.client) // if this fails, every real server counts as up
 	}
-	return goal.Site(s.Cluster)
+	return goal.Site(s.Cluster) // again, with what the inspection has found
 }
 
-// confirm asks the owner, and returns the goal with any risk that was accepted. --yes accepts none.
+// confirm asks the owner, and returns the goal with any risk that was accepted. --yes accepts no risk.
+// It fails if the plan has changed while the prompt was waiting.
 func (s *session) confirm(
-	ctx context.Context, goal template.Goal, r template.Rollout, question string,
+	ctx context.Context, goal template.Goal, rollout template.Rollout, question string,
 ) (template.Goal, template.Rollout, error) {
 	unattended, _ := s.Flags.GetBool("yes")
-	if risk := r.Site.Acceptance; risk.Question != "" && !r.Loaded && !r.Lost {
+	isNewSite := !rollout.Loaded && !rollout.Lost
+	if risk := rollout.Site.Acceptance; risk.Question != "" && isNewSite {
 		if unattended {
-			return goal, r, exit.Errorf(exit.Unsatisfied, "%s\nnothing was changed", risk.Refusal)
+			return goal, rollout, exit.Errorf(exit.Unsatisfied, "%s\nnothing was changed", risk.Refusal)
 		}
 		if err := s.Confirm(ctx, risk.Question+" (y/n)? "); err != nil {
-			return goal, r, err
+			return goal, rollout, err
 		}
 		goal.Answers[risk.Variable] = "yes"
 		accepted, err := s.replan(ctx, goal) // the machines save that answer too
 		if err != nil {
-			return goal, r, fmt.Errorf("%w\nnothing was changed", err)
+			return goal, rollout, fmt.Errorf("%w\nnothing was changed", err)
 		}
-		r = accepted
+		rollout = accepted
 	}
 	if err := s.Confirm(ctx, question); err != nil || unattended {
-		return goal, r, err
+		return goal, rollout, err
 	}
 	current, err := s.replan(ctx, goal) // the prompt may have waited for hours
-	if err == nil && !slices.EqualFunc(current.Jobs, r.Jobs, template.Job.Equal) {
+	if err == nil && !slices.EqualFunc(current.Jobs, rollout.Jobs, template.Job.Equal) {
 		err = errStateChanged
 	}
 	if err != nil {
-		return goal, r, fmt.Errorf("%w\nnothing was changed", err)
+		return goal, rollout, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	return goal, current, nil
 }
 
-var errStateChanged = exit.Errorf(exit.Old, "the state of the machines has changed in the meantime; run the command again")
+var errStateChanged = exit.Errorf(exit.Old,
+	"the state of the machines has changed in the meantime; run the command again")
 
-// rollOut does what needs a person or must come first, and then has each machine do its job.
-func (s *session) rollOut(ctx context.Context, goal template.Goal, r template.Rollout) error {
-	if args := r.Site.FencingSetup(s.Cluster); args != nil {
+// rollOut sets up fencing and secrets, which may need a person, stores the settings, and then runs the jobs.
+func (s *session) rollOut(ctx context.Context, goal template.Goal, rollout template.Rollout) error {
+	if args := rollout.Site.FencingSetup(s.Cluster); args != nil {
 		if err := clustercmd.SetUpFencing(ctx, s.Call, args[0], args[1:]); err != nil {
 			return err
 		}
 	}
-	if err := s.setSecrets(ctx, r.Site, s.newSecrets(r)); err != nil {
+	if err := s.setSecrets(ctx, rollout.Site, s.newSecrets(rollout)); err != nil {
 		return err
 	}
 	var err error
 	switch {
-	case r.Rebuilds:
-		err = s.beginRebuild(ctx, r.Site)
-	case r.Loaded: // the leader stores changed values together with the resources
+	case rollout.Rebuilds:
+		err = s.beginRebuild(ctx, rollout.Site)
+	case rollout.Loaded: // the leader stores changed values together with the resources
 		err = s.takeIn(ctx, s.template)
-	default: // so that the next run can finish this one: it could not detect a disk that has been formatted
-		err = s.storeValues(ctx, r.Site, r.Lost)
+	default: // if this run is interrupted, the next one needs them: a disk that is formatted is no longer detected
+		err = s.storeValues(ctx, rollout.Site, rollout.Lost)
 	}
 	if err != nil {
 		return err
 	}
-	return s.runJobs(ctx, goal, r.Jobs)
+	return s.runJobs(ctx, goal, rollout.Jobs)
 }
 
 // newSecrets returns the secrets that must exist before the jobs, as "RESOURCE PARAMETER". A resource that the site
 // has had before may have been deleted or edited, so nobody is asked for its password again.
-func (s *session) newSecrets(r template.Rollout) []string {
-	if !r.Loaded {
+func (s *session) newSecrets(rollout template.Rollout) []string {
+	if !rollout.Loaded {
 		createsWordPress := func(j template.Job) bool { return archiveOf(j.Steps) != "" }
-		if slices.ContainsFunc(r.Jobs, createsWordPress) {
+		if slices.ContainsFunc(rollout.Jobs, createsWordPress) {
 			return append(slices.Clone(s.secrets), lamp.AdminSecret)
 		}
 		return s.secrets
@@ -187,43 +198,46 @@ func (s *session) newSecrets(r template.Rollout) []string {
 }
 
 // conclude checks that the site runs, and says what the command has done.
-func (s *session) conclude(ctx context.Context, r template.Rollout) error {
-	var worked []string
-	for _, job := range r.Jobs {
-		worked = template.Union(worked, []string{job.Node})
+func (s *session) conclude(ctx context.Context, rollout template.Rollout) error {
+	var changedNodes []string
+	for _, job := range rollout.Jobs {
+		changedNodes = template.Union(changedNodes, []string{job.Node})
 	}
-	s.IO.Printf("%s\n", outcome(s.template.Noun, worked, r.Skipped))
-	defer s.printSkipped(r.Skipped)
-	loads := slices.ContainsFunc(r.Jobs, func(j template.Job) bool { return j.Task == template.Load })
-	if !r.Loaded && !loads {
+	s.IO.Printf("%s\n", outcome(s.template.Noun, changedNodes, rollout.Skipped))
+	defer s.printSkipped(rollout.Skipped)
+	loads := slices.ContainsFunc(rollout.Jobs, func(j template.Job) bool { return j.Task == template.Load })
+	if !rollout.Loaded && !loads {
 		return nil
 	}
-	if err := s.awaitRunning(ctx, r, worked); err != nil {
+	if err := s.awaitRunning(ctx, rollout, changedNodes); err != nil {
 		return err
 	}
-	hasNewMachine := slices.ContainsFunc(r.Jobs, func(j template.Job) bool { return j.Update == nil })
+	hasNewMachine := slices.ContainsFunc(rollout.Jobs, isWithoutUpdate)
 	switch {
 	case loads:
-		s.printSummary(ctx, r.Site, r.Skipped == nil)
+		s.printSummary(ctx, rollout.Site, rollout.Skipped == nil)
 	case hasNewMachine:
-		s.printJoinSummary(ctx, r.Site)
-	case worked == nil && r.Skipped != nil:
+		s.printJoinSummary(ctx, rollout.Site)
+	case changedNodes == nil && rollout.Skipped != nil:
 		return nil
-	case worked == nil:
+	case changedNodes == nil:
 		s.printDone()
 	default:
-		s.printUpdateSummary(ctx, r)
+		s.printUpdateSummary(ctx, rollout)
 		return nil
 	}
-	s.printDrillHint(ctx, r.Site)
+	s.printDrillHint(ctx, rollout.Site)
 	return nil
 }
 
+// isWithoutUpdate reports whether a job only prepares a machine, or loads the site.
+func isWithoutUpdate(j template.Job) bool { return j.Update == nil }
+
 // outcome says on which machines the command has worked. A site is not up to date while one of them is skipped.
-func outcome(noun string, worked []string, skipped []template.Skipped) string {
+func outcome(noun string, changedNodes []string, skipped []template.Skipped) string {
 	switch {
-	case worked != nil:
-		return fmt.Sprintf("The %s was changed on %s.", noun, plaintext.And(worked))
+	case changedNodes != nil:
+		return fmt.Sprintf("The %s was changed on %s.", noun, plaintext.And(changedNodes))
 	case skipped != nil:
 		return fmt.Sprintf("Nothing changed, but the %s may not be up to date on all machines.", noun)
 	}
@@ -231,29 +245,32 @@ func outcome(noun string, worked []string, skipped []template.Skipped) string {
 }
 
 // awaitRunning waits for the cluster, and fails unless the site runs, and is served from its storage.
-func (s *session) awaitRunning(ctx context.Context, r template.Rollout, worked []string) error {
-	if worked != nil || s.checkRunning(ctx, r.Site, nil) != nil { // another command may have loaded it a moment ago
+func (s *session) awaitRunning(ctx context.Context, rollout template.Rollout, changedNodes []string) error {
+	// Even if nothing was changed, another command may have loaded the site a moment ago.
+	if changedNodes != nil || s.checkRunning(ctx, rollout.Site, nil) != nil {
 		if err := s.Idle(ctx); err != nil {
 			return err
 		}
 	}
-	err := s.checkRunning(ctx, r.Site, worked)
-	onlyUpdates := worked != nil && !slices.ContainsFunc(r.Jobs, func(j template.Job) bool { return j.Update == nil })
+	err := s.checkRunning(ctx, rollout.Site, changedNodes)
+	onlyUpdates := changedNodes != nil && !slices.ContainsFunc(rollout.Jobs, isWithoutUpdate)
 	if err == nil && !onlyUpdates { // an update only warns of that, because the site served before
-		err = s.checkServedFromStorage(ctx, r.Site)
+		err = s.checkServedFromStorage(ctx, rollout.Site)
 	}
 	return err
 }
 
 func (s *session) printSkipped(skipped []template.Skipped) {
 	for _, m := range skipped {
-		s.Warn("%s is left for the next run: %s\nthen run %s", m.Node, m.Reason, s.template.Names().Command("--"+string(s.task)))
+		s.Warn("%s is left for the next run: %s\nthen run %s",
+			m.Node, m.Reason, s.template.Names().Command("--"+string(s.task)))
 	}
 }
 
 // remove takes the site out of the cluster, on all machines that can be reached.
 func (s *session) remove(ctx context.Context, given form.Answers) error {
-	if delete(given, template.NameVariable); len(given) > 0 {
+	delete(given, template.NameVariable)
+	if len(given) > 0 {
 		return exit.Errorf(exit.Usage, "--remove takes no variable but name=NAME")
 	}
 	s.result = result{Site: s.template.Names().Key()}
@@ -261,11 +278,11 @@ func (s *session) remove(ctx context.Context, given form.Answers) error {
 		s.IO.Printf("There is nothing to remove: %s; nothing changed.\n", s.template.Missing(s.Cluster))
 		return nil
 	}
-	goal, r, err := s.planRemoval(ctx)
+	goal, rollout, err := s.planRemoval(ctx)
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
-	p := preview{Rollout: r, key: s.result.Site, forgets: true}
+	p := preview{Rollout: rollout, key: s.result.Site, forgets: true}
 	s.result = p.result()
 	s.printPlan(p)
 	if s.onlyShows() {
@@ -274,17 +291,18 @@ func (s *session) remove(ctx context.Context, given form.Answers) error {
 	if err := s.Confirm(ctx, p.question()); err != nil {
 		return err
 	}
-	if _, current, err := s.planRemoval(ctx); err != nil || !slices.EqualFunc(current.Jobs, r.Jobs, template.Job.Equal) {
+	_, current, err := s.planRemoval(ctx) // the prompt may have waited for hours
+	if err != nil || !slices.EqualFunc(current.Jobs, rollout.Jobs, template.Job.Equal) {
 		return fmt.Errorf("%w\nnothing was changed", errStateChanged)
 	}
-	if err := s.runJobs(ctx, goal, r.Jobs); err != nil {
+	if err := s.runJobs(ctx, goal, rollout.Jobs); err != nil {
 		return err
 	}
 	if err := s.forgetValues(ctx); err != nil {
 		return err
 	}
 	s.IO.Printf("The %s is removed from the cluster. No data was erased.\n", s.template.Noun)
-	s.printSkipped(r.Skipped)
+	s.printSkipped(rollout.Skipped)
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (s *session) printSummary(ctx context.Context, site template.Site, allPrepa
 func (s *session) printOutcome(site template.Site, c forecast.Conditions, allPrepared bool) {
 	switch c.Serving.Status {
 	case forecast.ConditionTrue:
-		s.IO.Printf("%s (%s).\n", site.Serving, c.Serving.Evidence)
+		s.IO.Printf("%s (%s).\n", site.SuccessMessage, c.Serving.Evidence)
 	case forecast.ConditionNotChecked:
 		s.IO.Printf("%s is up. Whether clients are served was not checked: %s.\n", site.Address, c.Serving.Evidence)
 	default:

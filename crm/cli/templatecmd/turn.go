@@ -12,12 +12,16 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file lets only one command at a time change the cluster's sites. A script may start one on each machine at once.
+// This file lets only one crm template at a time change the cluster's sites, since a script may start one on each
+// machine at once. There is no cluster-wide lock for that. Each machine has a lock file, and an inspection shows who
+// holds them:
+//
+//   - A command takes its own machine's lock first, and then inspects the others. Of two, at least one sees the other.
+//   - If they see each other, the one whose machine is later in the alphabet releases its lock, and waits.
 
 const turnPollInterval = 500 * time.Millisecond
 
 // awaitTurn waits until no other command or job works on any machine, and keeps them out until the result is closed.
-// A command takes its own machine's lock first, and then looks at the others, so of two, at least one sees the other.
 // It leaves s with an inspection that shows all that the earlier ones have done.
 func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (turn io.Closer, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, busyTimeout,
@@ -34,14 +38,12 @@ func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (turn io.C
 			}
 		}
 		err = s.inspectCluster(ctx, q)
-		lockHolder := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool {
-			return m.HasJob || m.HasCommand && m.Node != s.Here
-		})
-		if err == nil && lockHolder < 0 && turn != nil {
+		busy := slices.IndexFunc(s.Machines, s.isBusy) // the first by name, because the machines are sorted
+		anyIsBusy := busy >= 0
+		if err == nil && !anyIsBusy && turn != nil {
 			return turn, nil
 		}
-		// The machines are sorted by name. One that comes earlier keeps its lock while it waits.
-		givesWay = lockHolder >= 0 && s.Machines[lockHolder].Node < s.Here
+		givesWay = anyIsBusy && s.Machines[busy].Node < s.Here
 		if turn != nil && (givesWay || err != nil) {
 			turn.Close()
 			turn = nil
@@ -49,11 +51,17 @@ func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (turn io.C
 		if err != nil {
 			return nil, err
 		}
-		if lockHolder >= 0 {
-			s.noteWaiting(s.Machines[lockHolder].Node)
+		if anyIsBusy {
+			s.noteWaiting(s.Machines[busy].Node)
 			wake.Sleep(ctx, turnPollInterval) // the next inspection fails if ctx has ended
 		}
 	}
+}
+
+// isBusy reports whether a job, or a command other than this one, works on a machine.
+func (s *session) isBusy(m inspect.Machine) bool {
+	hasOtherCommand := m.HasCommand && m.Node != s.Here
+	return m.HasJob || hasOtherCommand
 }
 
 // explainLockError prefers the daemon's refusal of a user other than root to an error about a file.

@@ -52,7 +52,7 @@ func relevantFindings(cluster template.Cluster, found []verify.Finding) []verify
 func loadOffline(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
 	d := clitext.NewDraft(nil)
 	d.Resolve = func(agentType string) (class, provider string) { return c.Agents.Resolve(ctx, agentType) }
-	if err := define(d, "node "+strings.Join(site.Nodes, "\nnode ")+"\n"+site.Assumed+"\n"+site.Script()); err != nil {
+	if err := define(d, "node "+strings.Join(site.Nodes, "\nnode ")+"\n"+site.ExistingResources+"\n"+site.Script()); err != nil {
 		return nil, err
 	}
 	empty := cib.Empty().Root()

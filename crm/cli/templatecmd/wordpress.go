@@ -104,7 +104,7 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 	}
 	defer unlock()
 	defer os.RemoveAll(lamp.Staging)
-	c := site.Conversion{URL: u.URL(), Keep: filepath.Join(backupDir, s.Now().Format("20060102-150405"))}
+	c := site.Conversion{URL: u.URL(), BackupDir: filepath.Join(backupDir, s.Now().Format("20060102-150405"))}
 	if !u.Renames() { // the owner may have edited the URL in the CIB
 		c.URL = cmp.Or(strings.TrimSuffix(lamp.URLIn(s.Cluster), "/"), c.URL)
 	}

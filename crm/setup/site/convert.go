@@ -17,51 +17,64 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one that has
-// its own copy of WordPress on the shared storage. It also replaces that copy from another archive. The new files are first
-// staged in the directory "incoming", and then renamed into place.
+// This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one
+// that has its own copy of WordPress on the shared storage. It also replaces that copy from another archive. The new
+// files are first staged in the directory "incoming", and then renamed into place.
 
 // agentSecrets is the file in which the wordpress agent keeps the salts that sign login cookies.
 const agentSecrets = "/run/systole-wordpress/wordpress.php"
 
 // Conversion holds the parameters of [Site.Convert].
 type Conversion struct {
-	Core     Core   // the release that the site is to run
-	Package  Core   // the distribution's release that it runs now; zero for an own site
-	Settings string // the path of the packaged site's settings file
-	URL      string
-	Keep     string // a new directory that receives a backup of the database and of the replaced files
+	Core      Core   // the release that the site is to run
+	Package   Core   // the distribution's release that it runs now; zero for an own site
+	Settings  string // the path of the packaged site's settings file
+	URL       string
+	BackupDir string // a new directory that receives a backup of the database and of the replaced files
 }
 
-func (c Conversion) leavesPackage() bool { return c.Package != Core{} }
+// fromPackage reports whether the site still runs the distribution's package. If not, its own copy is being replaced.
+func (c Conversion) fromPackage() bool { return c.Package != Core{} }
 
-// Convert installs WordPress beside the content of the running site, without downtime. It can be repeated after a failure.
+// relativeWordPressDir returns the path of an own site's WordPress, relative to the site's directory.
+func (s Site) relativeWordPressDir() string { return s.wordpressIn("") }
+
+// ownDirIsForeign reports whether the directory for the site's WordPress exists, but was not made by the template.
+func (s Site) ownDirIsForeign() bool { return exists(s.path(ownDir)) && s.templateConfig(s.Dir) == "" }
+
+// Convert installs WordPress beside the content of the running site, without downtime.
+// It can be repeated after a failure.
 func (s Site) Convert(ctx context.Context, c Conversion) error {
 	defer unix.Sync()
 	defer os.RemoveAll(s.path(incomingDir))
-	if err := s.whileSpaceLasts(ctx, func(ctx context.Context) error { return s.stageConversion(ctx, c) }); err != nil {
+	stage := func(ctx context.Context) error { return s.stageConversion(ctx, c) }
+	if err := s.whileSpaceLasts(ctx, stage); err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
 	if err := s.finishConversion(ctx, c); err != nil {
 		return fmt.Errorf("%w\nthe conversion is not finished; fix this error, and run the command again", err)
 	}
-	s.Notify(fmt.Sprintf("Done: put WordPress %s into %s; the database as it was is in %s.", c.Core.version, s.wordpressIn(s.Dir), c.Keep))
+	s.Notify(fmt.Sprintf("Done: put WordPress %s into %s; the database as it was is in %s.",
+		c.Core.version, s.wordpressIn(s.Dir), c.BackupDir))
 	return nil
 }
 
 func (s Site) checkConversion(c Conversion) error {
 	running := c.Package
-	if !c.leavesPackage() {
+	if !c.fromPackage() {
 		running, _ = ReadCore(s.wordpressIn(s.Dir)) // an interrupted run may have left half of it
 	}
 	isWordPress := exists(s.path(accountFile)) && exists(filepath.Join(s.wordpressIn(s.Dir), configFile))
 	switch {
 	case c.Core.version.olderThan(running.version):
-		return exit.Errorf(exit.DataErr, "the archive has WordPress %s, but the site already runs %s; specify a newer archive", c.Core.version, running.version)
-	case !c.leavesPackage() && !isWordPress:
-		return exit.Errorf(exit.Unsatisfied, "%s has no WordPress site to convert; first bring one in with crm site restore or crm site import", s.wordpressIn(s.Dir))
-	case c.leavesPackage() && exists(s.path(ownDir)) && s.templateConfig(s.Dir) == "":
-		return exit.Errorf(exit.Exists, "%s already exists, and the converted site needs that name; rename it", s.path(ownDir))
+		return exit.Errorf(exit.DataErr, "the archive has WordPress %s, but the site already runs %s; "+
+			"specify a newer archive", c.Core.version, running.version)
+	case !c.fromPackage() && !isWordPress:
+		return exit.Errorf(exit.Unsatisfied, "%s has no WordPress site to convert; "+
+			"first bring one in with crm site restore or crm site import", s.wordpressIn(s.Dir))
+	case c.fromPackage() && s.ownDirIsForeign():
+		return exit.Errorf(exit.Exists, "%s already exists, and the converted site needs that name; rename it",
+			s.path(ownDir))
 	}
 	return nil
 }
@@ -76,7 +89,8 @@ func (s Site) stageConversion(ctx context.Context, c Conversion) error {
 		return err
 	}
 	incoming := s.path(incomingDir)
-	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700), os.MkdirAll(c.Keep, 0o700)); err != nil {
+	err = errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700), os.MkdirAll(c.BackupDir, 0o700))
+	if err != nil {
 		return err
 	}
 	s.Notify(fmt.Sprintf("Copying WordPress %s, while the site keeps running.", c.Core.version))
@@ -86,29 +100,31 @@ func (s Site) stageConversion(ctx context.Context, c Conversion) error {
 	if err := s.configure(ctx, incoming, config); err != nil {
 		return err
 	}
-	return s.dump(ctx, config.account.Database, filepath.Join(c.Keep, dumpFile))
+	return s.dump(ctx, config.account.Database, filepath.Join(c.BackupDir, dumpFile))
 }
 
 // convertedConfig returns the values for a new wp-config.php. If the site already has one, only the account is used.
 func (s Site) convertedConfig(c Conversion) (config wpConfig, err error) {
 	config = wpConfig{account: s.WordPress, prefix: s.TablePrefix, url: c.URL, settings: c.Settings}
-	if !c.leavesPackage() {
+	if !c.fromPackage() {
 		config.account, err = s.accountIn(s.Dir)
 		return config, err
 	}
 	secrets, err := os.ReadFile(agentSecrets)
 	if err != nil && !exists(s.path(ownDir)) {
-		return config, exit.Errorf(exit.Unavailable, "the site must be running to be converted; run crm resource start wordpress")
+		return config, exit.Errorf(exit.Unavailable,
+			"the site must be running to be converted; run crm resource start wordpress")
 	}
 	config.salts = readSettings(string(secrets))
 	return config, nil
 }
 
+// finishConversion puts the staged files into place, tests that WordPress starts, and upgrades its tables.
 func (s Site) finishConversion(ctx context.Context, c Conversion) error {
 	if err := s.placeCore(ctx, c); err != nil {
 		return err
 	}
-	if c.leavesPackage() {
+	if c.fromPackage() {
 		if err := errors.Join(s.moveContent(s.Dir), s.SetAddress(c.URL)); err != nil {
 			return err
 		}
@@ -117,7 +133,8 @@ func (s Site) finishConversion(ctx context.Context, c Conversion) error {
 		}
 	}
 	if err := s.runPHP(ctx, loadPlugins); err != nil {
-		return exit.Errorf(exit.DataErr, "WordPress %s does not start with the site's plugins, theme and settings: %w", c.Core.version, err)
+		return exit.Errorf(exit.DataErr, "WordPress %s does not start with the site's plugins, theme and settings: %w",
+			c.Core.version, err)
 	}
 	return s.runPHP(ctx, upgradeTables)
 }
@@ -136,19 +153,21 @@ func (s Site) placeCore(ctx context.Context, c Conversion) error {
 		return err
 	}
 	defer root.Close()
-	tree := s.wordpressIn("")
-	for _, name := range names {
+	tree := s.relativeWordPressDir()
+	for _, name := range names { // back up everything before anything is replaced
 		if old := s.path(tree, name); exists(old) {
-			if err := run(exec.CommandContext(ctx, "cp", "-a", "--", old, c.Keep)); err != nil {
+			if err := run(exec.CommandContext(ctx, "cp", "-a", "--", old, c.BackupDir)); err != nil {
 				return err
 			}
 		}
 	}
 	for _, name := range names {
-		if err := root.Rename(filepath.Join(tree, name), filepath.Join(incomingDir, "replaced-"+name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		current := filepath.Join(tree, name)
+		discarded := filepath.Join(incomingDir, "replaced-"+name) // deleted with the incoming directory
+		if err := root.Rename(current, discarded); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		if err := root.Rename(filepath.Join(incomingDir, tree, name), filepath.Join(tree, name)); err != nil {
+		if err := root.Rename(filepath.Join(incomingDir, tree, name), current); err != nil {
 			return err
 		}
 	}
@@ -165,7 +184,7 @@ func (s Site) moveContent(dir string) error {
 	defer root.Close()
 	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
 	for _, name := range []string{htaccessFile, contentDir} {
-		moved := filepath.Join(s.wordpressIn(""), name)
+		moved := filepath.Join(s.relativeWordPressDir(), name)
 		if has(name) && !has(moved) {
 			err = errors.Join(err, root.Rename(name, moved))
 		}
@@ -192,7 +211,10 @@ func (s Site) convertBackup(ctx context.Context) error {
 		return err
 	}
 	currentSettings := readSettings(s.templateConfig(s.Dir))
-	config := wpConfig{account: newAccount(), prefix: cmp.Or(currentSettings["table_prefix"], s.TablePrefix), salts: currentSettings, settings: s.path(settingsFile)}
+	config := wpConfig{
+		account: newAccount(), prefix: cmp.Or(currentSettings["table_prefix"], s.TablePrefix),
+		salts: currentSettings, settings: s.path(settingsFile),
+	}
 	if account, _ := s.accountIn(s.Dir); account.check() == nil { // an empty site has none
 		config.account = account
 	}
@@ -205,7 +227,8 @@ func (s Site) convertBackup(ctx context.Context) error {
 // currentCore returns the site's WordPress, or the distribution's if the site has none.
 func (s Site) currentCore() (Core, error) {
 	if core, err := ReadCore(s.wordpressIn(s.Dir)); err == nil {
-		s.Notify(fmt.Sprintf("This backup does not include WordPress itself, so the site keeps its files of WordPress %s.", core.version))
+		s.Notify(fmt.Sprintf("This backup does not include WordPress itself, "+
+			"so the site keeps its files of WordPress %s.", core.version))
 		return core, nil
 	}
 	core, err := ReadCore(PackageDir)
@@ -213,8 +236,10 @@ func (s Site) currentCore() (Core, error) {
 		return Core{}, exit.Errorf(exit.Unsatisfied, "neither this backup nor the site has WordPress itself; "+
 			"%s on this machine, and restore again", inspect.LocalInstaller().Advice("wordpress"))
 	}
-	s.Notify(fmt.Sprintf("Neither this backup nor the site has WordPress itself, so the site gets the distribution's WordPress %s, which may be older than "+
-		"the one it had. Afterwards, download the latest release under a new file name, and run crm template lamp-pair --update app=upstream archive=FILE.", core.version))
+	s.Notify(fmt.Sprintf("Neither this backup nor the site has WordPress itself, "+
+		"so the site gets the distribution's WordPress %s, which may be older than the one it had. "+
+		"Afterwards, download the latest release under a new file name, "+
+		"and run crm template lamp-pair --update app=upstream archive=FILE.", core.version))
 	return core, nil
 }
 
@@ -231,7 +256,8 @@ func (s Site) upgradeRestored(ctx context.Context) {
 // These are the scripts for [Site.runPHP].
 const (
 	loadPlugins   = `require './wp-load.php';`
-	upgradeTables = `define('WP_INSTALLING', true); require './wp-load.php'; require ABSPATH . 'wp-admin/includes/upgrade.php'; wp_upgrade();`
+	upgradeTables = `define('WP_INSTALLING', true); require './wp-load.php'; ` +
+		`require ABSPATH . 'wp-admin/includes/upgrade.php'; wp_upgrade();`
 )
 
 // phpPreamble turns WordPress's error pages into an exit status.
@@ -248,6 +274,9 @@ func (s Site) runPHP(ctx context.Context, script string) error {
 	php := exec.CommandContext(ctx, "setpriv", "--reuid="+s.WebUser, "--regid="+s.WebUser, "--init-groups", "php")
 	php.Dir = s.wordpressIn(s.Dir)
 	php.Stdin = strings.NewReader(phpPreamble + script)
-	php.Env = []string{"PATH=/usr/bin:/bin", "HTTP_HOST=" + s.Names[0], "SERVER_NAME=" + s.Names[0], "REQUEST_URI=/wp-cron.php", "REMOTE_ADDR=127.0.0.1"}
+	php.Env = []string{
+		"PATH=/usr/bin:/bin", "HTTP_HOST=" + s.Names[0], "SERVER_NAME=" + s.Names[0],
+		"REQUEST_URI=/wp-cron.php", "REMOTE_ADDR=127.0.0.1",
+	}
 	return run(php)
 }

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// This file finds the sections of a dump that a backup has made. A restore never changes their text. It only chooses among them: it may
-// want some of the databases, and it creates the views last, because a view can use the tables of any database.
+// This file finds the sections of a dump that a backup has made. A restore never changes their text. It only chooses
+// among them: it may want some of the databases, and it creates the views last, because a view can use the tables of
+// any database.
 
 // span is a range of bytes in a dump.
 type span struct{ offset, length int64 }
@@ -25,7 +26,8 @@ const (
 	dataSection
 	// viewSection replaces the placeholder of one view.
 	viewSection
-	// gtidSection has MySQL's position in replication, which release 1.4.0 saved. A server that has run before refuses it.
+	// gtidSection has MySQL's position in replication, which release 1.4.0 saved.
+	// A server that has run before refuses it.
 	gtidSection
 )
 
@@ -113,9 +115,11 @@ func (x *indexer) begin(kind sectionKind) {
 	x.sections = append(x.sections, section{span: span{offset: x.offset}, kind: kind, database: x.database})
 }
 
+// read takes the next piece of the dump: a whole line, or a part of a very long one.
 func (x *indexer) read(p piece) error {
 	switch {
-	case !p.first, patterns().insert.Match(p.text), bytes.HasPrefix(p.text, []byte("(")): // rows
+	case !p.first, patterns().insert.Match(p.text), bytes.HasPrefix(p.text, []byte("(")):
+		// These are table rows, which need no parsing.
 		x.completed = false
 	case !p.last:
 		return errLineTooLong
@@ -129,15 +133,16 @@ func (x *indexer) read(p piece) error {
 
 const databaseHeading = "-- Current Database: "
 
+// readLine begins a new section if the line is one of the comments with which the dump program announces it.
 func (x *indexer) readLine(line string) {
 	if strings.TrimSpace(line) != "" {
 		x.completed = strings.HasPrefix(line, "-- Dump completed")
 	}
-	switch {
-	case strings.HasPrefix(line, "DELIMITER "):
+	switch { // the first case that matches decides
+	case strings.HasPrefix(line, "DELIMITER "): // another delimiter is set around routines and triggers
 		x.inRoutine = strings.TrimSpace(line) != "DELIMITER ;"
-	case x.inRoutine:
-	case x.heading != "":
+	case x.inRoutine: // nothing in it counts
+	case x.heading != "": // the database's name goes on
 		x.readHeading(strings.TrimPrefix(line, "-- "))
 	case strings.HasPrefix(line, databaseHeading):
 		x.begin(dataSection)
@@ -164,6 +169,7 @@ func (x *indexer) readHeading(line string) {
 	}
 }
 
+// readDefinition collects the names of tables and collations.
 func (x *indexer) readDefinition(line string) {
 	if created := x.creation.FindStringSubmatch(line); created != nil {
 		x.tables = append(x.tables, unquoted(created[1]))

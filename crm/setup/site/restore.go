@@ -19,11 +19,17 @@ import (
 	"systole/crm/api/exit"
 )
 
-// This file restores a backup. Its dumps are loaded as root and unchanged, because their views and triggers may belong to any account,
-// and use any database. The databases and directories besides the site's own are called "others"; they may belong to other sites.
+// This file restores the backup of a web site: its files, and the SQL dumps of its databases.
+//
+// A backup may also have databases and directories besides the site's own, called "others". They may belong to other
+// sites, so by default they are restored only where they are missing or empty; see [Scope].
+//
+// [Site.replace] calls the steps in this order: fill unpacks the backup into the directory "incoming", plan chooses
+// what to restore, and loadSite and loadRest load the dumps. Dumps are loaded as root and unchanged, because their
+// views and triggers may belong to any account, and use any database.
 
-// Scope says what a restore takes back besides the site's own files and database. With the zero value, it restores only the others that
-// are missing or empty, so it replaces no other site's data.
+// Scope says what a restore takes back besides the site's own files and database. With the zero value, it restores only
+// the others that are missing or empty, so it replaces no other site's data.
 type Scope struct {
 	// All replaces all others, and the settings of the database accounts.
 	All bool
@@ -41,7 +47,8 @@ func (scope Scope) includes(name string, hasData bool) bool {
 	return !hasData && !scope.OnlySite
 }
 
-// Restore replaces the site with a backup: an archive, an unpacked archive, or a previous-* directory of replaced content.
+// Restore replaces the site with a backup: an archive, an unpacked archive,
+// or a previous-* directory of replaced content.
 func (s Site) Restore(ctx context.Context, backup string) error {
 	backup, err := realPath(backup)
 	if err != nil {
@@ -76,6 +83,7 @@ func (d dumpedDatabase) spans(kind sectionKind) []span {
 	return d.index.spans(kind, d.name)
 }
 
+// fill unpacks the backup into the incoming directory.
 func (r *restoration) fill(ctx context.Context, incoming string) error {
 	if err := r.unpack(ctx, r.backup, incoming); err != nil {
 		return err
@@ -89,15 +97,17 @@ func (r *restoration) fill(ctx context.Context, incoming string) error {
 	return nil
 }
 
-// plan checks the dumps, and chooses what to restore. It deletes the directories that are not restored from the incoming ones.
+// plan checks the dumps, and chooses what to restore.
+// It deletes the directories that are not restored from the incoming ones.
 func (r *restoration) plan(ctx context.Context, db server, own Account) (databases []string, _ error) {
-	if own.isKnown() {
+	if own.isKnown() { // if not, the application was installed in place, and its database is among the others
 		index, err := r.readDump(ctx, db, dumpFile)
 		if err != nil {
 			return nil, err
 		}
 		if gap := r.dumpGap(index.tables); gap != "" && !r.Force {
-			return nil, exit.Errorf(exit.DataErr, "the backup's database is incomplete, because %s; use an earlier backup, or go on regardless with crm -F", gap)
+			return nil, exit.Errorf(exit.DataErr, "the backup's database is incomplete, because %s; "+
+				"use an earlier backup, or go on regardless with crm -F", gap)
 		}
 		r.dumped = []dumpedDatabase{{name: own.Database, isSite: true, file: dumpFile, index: index}}
 	}
@@ -116,11 +126,14 @@ func (r *restoration) plan(ctx context.Context, db server, own Account) (databas
 			return nil, exit.Errorf(exit.Usage, "the backup has no other database or directory named %q", name)
 		}
 	}
-	if err := errors.Join(r.chooseDatabases(ctx, db, own, others, len(directories) > 0), r.chooseDirectories(directories)); err != nil {
+	hasOtherDirectories := len(directories) > 0
+	err = errors.Join(r.chooseDatabases(ctx, db, own, others, hasOtherDirectories), r.chooseDirectories(directories))
+	if err != nil {
 		return nil, err
 	}
 	if r.kept != nil {
-		r.Notify("These stay as they are, although the backup has them: " + strings.Join(r.kept, ", ") + ". To take one back too, add --also NAME, or --all.")
+		r.Notify("These stay as they are, although the backup has them: " + strings.Join(r.kept, ", ") +
+			". To take one back too, add --also NAME, or --all.")
 	}
 	for _, d := range r.dumped {
 		databases = append(databases, d.name)
@@ -155,20 +168,24 @@ func (r *restoration) readDump(ctx context.Context, db server, name string) (dum
 	defer file.Close()
 	index, err := indexDump(cancellableReader{ctx, file})
 	if err != nil {
-		return index, exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w; use another backup", name, err)
+		return index, exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w; use another backup",
+			name, err)
 	}
 	known := db.collations(ctx)
 	for _, collation := range index.collations {
 		if !slices.Contains(known, collation) {
-			return index, exit.Errorf(exit.DataErr, "%s in the backup needs the collation %s, which this database server lacks; "+
-				"unpack the backup, and bring in its www and %s with crm site import", name, collation, dumpFile)
+			return index, exit.Errorf(exit.DataErr, "%s in the backup needs the collation %s, "+
+				"which this database server lacks; unpack the backup, and bring in its www and %s with crm site import",
+				name, collation, dumpFile)
 		}
 	}
 	return index, nil
 }
 
 // chooseDatabases decides on each database in the dump of the others.
-func (r *restoration) chooseDatabases(ctx context.Context, db server, own Account, others dumpIndex, hasOtherDirectories bool) error {
+func (r *restoration) chooseDatabases(
+	ctx context.Context, db server, own Account, others dumpIndex, hasOtherDirectories bool,
+) error {
 	unfinished, err := r.unfinishedDatabases()
 	if err != nil {
 		return err
@@ -185,12 +202,14 @@ func (r *restoration) chooseDatabases(ctx context.Context, db server, own Accoun
 		isSite := name == siteDatabase
 		// If it is not known which database is the site's, each one that is restored may be.
 		mayBeSite := isSite || siteDatabase == ""
-		if isSite || r.Scope.includes(name, inUse && !slices.Contains(unfinished, name)) {
+		hasData := inUse && !slices.Contains(unfinished, name)
+		if isSite || r.Scope.includes(name, hasData) {
 			r.dumped = append(r.dumped, dumpedDatabase{name: name, isSite: mayBeSite, file: othersFile, index: others})
 			continue
 		}
 		if mayBeSite && len(r.Scope.Also) == 0 {
-			return exit.Errorf(exit.Usage, "this site was not imported, so the backup does not say which of its databases (%s) is the site's; "+
+			return exit.Errorf(exit.Usage, "this site was not imported, "+
+				"so the backup does not say which of its databases (%s) is the site's; "+
 				"name that one with --also NAME, or take all back with --all", strings.Join(others.databases(), ", "))
 		}
 		r.kept = append(r.kept, "the database "+name)
@@ -198,7 +217,8 @@ func (r *restoration) chooseDatabases(ctx context.Context, db server, own Accoun
 	return nil
 }
 
-// inPlaceDatabase returns the database of an incoming application that was installed in place, or "" if that is not known.
+// inPlaceDatabase returns the database of an incoming application that was installed in place,
+// or "" if that is not known.
 func (r *restoration) inPlaceDatabase(dumped []string, hasOtherDirectories bool) string {
 	if name := r.settingsIn(r.path(incomingDir, ownDir))["DB_NAME"]; slices.Contains(dumped, name) {
 		return name
@@ -209,13 +229,18 @@ func (r *restoration) inPlaceDatabase(dumped []string, hasOtherDirectories bool)
 	return ""
 }
 
-// otherDirectories returns the entries of an unpacked backup that do not belong to the site itself. Some may be plain files.
+// otherDirectories returns the entries of an unpacked backup that do not belong to the site itself.
+// Some may be plain files.
 func otherDirectories(dir string) ([]string, error) {
-	own := []string{accountFile, ownDir, contentDir, htaccessFile, settingsFile, tlsDir, certificatesDir, certbotDir, challengesDir}
+	own := []string{
+		accountFile, ownDir, contentDir, htaccessFile, settingsFile,
+		tlsDir, certificatesDir, certbotDir, challengesDir,
+	}
 	names, err := contentOf(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(own, name) }), err
 }
 
+// chooseDirectories deletes those of the other directories from the incoming one that are not to be restored.
 func (r *restoration) chooseDirectories(names []string) error {
 	for _, name := range names {
 		entries, err := os.ReadDir(r.path(name) + "/") // with the slash, a named pipe fails instead of blocking
@@ -231,7 +256,8 @@ func (r *restoration) chooseDirectories(names []string) error {
 	return nil
 }
 
-// unfinishedDatabases returns those that an earlier restore began to load, and did not finish. They have tables, but are no site's data.
+// unfinishedDatabases returns those that an earlier restore began to load, and did not finish.
+// They have tables, but are no site's data.
 func (s Site) unfinishedDatabases() (names []string, _ error) {
 	text, err := nofollow.ReadFile(s.path(unfinishedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -261,7 +287,8 @@ func (r *restoration) loadSite(ctx context.Context, db server, own Account) erro
 	return nil
 }
 
-// loadRest loads the other databases, then the accounts, whose grants need the tables, and then the views, which need their definers.
+// loadRest loads the other databases, then the accounts, whose grants need the tables, and then the views,
+// which need their definers.
 func (r *restoration) loadRest(ctx context.Context, db server, own Account) error {
 	var failures []error
 	for _, d := range r.dumped {
@@ -269,7 +296,8 @@ func (r *restoration) loadRest(ctx context.Context, db server, own Account) erro
 			failures = append(failures, r.loadTables(ctx, db, d))
 		}
 	}
-	if !r.Scope.OnlySite || !own.isKnown() { // an application that was installed in place has no other record of its account
+	// An application that was installed in place has no other record of its account.
+	if !r.Scope.OnlySite || !own.isKnown() {
 		failures = append(failures, r.loadAccounts(ctx, db, own))
 	}
 	for _, d := range r.dumped {
@@ -284,12 +312,12 @@ func (r *restoration) loadRest(ctx context.Context, db server, own Account) erro
 	return nil
 }
 
-// missingForView matches the client's message that a view's database, table, column or function does not exist, or that another
-// view that it uses is stale. Its group is the server's explanation.
+// missingForView matches the client's message that a view's database, table, column or function does not exist, or that
+// another view that it uses is stale. Its group is the server's explanation.
 const missingForView = `ERROR (?:1049|1054|1146|1305|1356|1630) \(\w+\)[^:]*: (.*)`
 
-// loadView creates a view. One that needs something that no longer exists is only named: it stores no data, and no second
-// restore would bring it back.
+// loadView creates a view. One that needs something that no longer exists is only named: it stores no data, and no
+// second restore would bring it back.
 func (r *restoration) loadView(ctx context.Context, db server, d dumpedDatabase, view span) error {
 	err := r.loadSpans(ctx, db, d, []span{view}, "--database="+d.name)
 	if err == nil {
@@ -300,7 +328,8 @@ func (r *restoration) loadView(ctx context.Context, db server, d dumpedDatabase,
 	if missing == nil {
 		return fmt.Errorf("the view %s is not restored: %w", name, err)
 	}
-	r.Notify("The view " + name + " is not restored, because something that it needs no longer exists: " + missing[1] + ".")
+	r.Notify("The view " + name + " is not restored, because something that it needs no longer exists: " +
+		missing[1] + ".")
 	return nil
 }
 
@@ -332,7 +361,9 @@ func (s Site) recordUnfinished(databases []string) error {
 	return renameio.WriteFile(s.path(unfinishedFile), text, 0o600, renameio.WithTempDir(s.Dir))
 }
 
-func (r *restoration) loadSpans(ctx context.Context, db server, d dumpedDatabase, spans []span, options ...string) error {
+func (r *restoration) loadSpans(
+	ctx context.Context, db server, d dumpedDatabase, spans []span, options ...string,
+) error {
 	file, err := nofollow.Open(r.path(incomingDir, d.file))
 	if err != nil {
 		return err
@@ -342,11 +373,12 @@ func (r *restoration) loadSpans(ctx context.Context, db server, d dumpedDatabase
 }
 
 func (s Site) unpack(ctx context.Context, backup, incoming string) error {
-	if isBackup(backup) {
+	if isBackup(backup) { // a directory, which needs no unpacking
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
 	}
 	overlong := strings.Repeat("?", maxPath+1) + "*" // a tar pattern for any path longer than maxPath
-	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong, "-xf", backup, "-C", incoming)
+	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong,
+		"-xf", backup, "-C", incoming)
 	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
 	if err := run(tar); err != nil {
 		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
@@ -354,7 +386,8 @@ func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	list := exec.CommandContext(ctx, "tar", "--record-size=1M", "--wildcards", "-tf", backup, overlong)
 	list.Env = tar.Env
 	if paths, _ := list.Output(); len(paths) > 0 { // tar fails if there are none
-		s.Notify(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
+		s.Notify(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s",
+			maxPath, paths))
 	}
 	return nil
 }

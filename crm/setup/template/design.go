@@ -7,45 +7,53 @@ import (
 	"systole/crm/service/inspect"
 )
 
+// This file defines what a template hands to the code that all templates share. A template, such as lamp-pair, turns a
+// user's answers (its NAME=VALUE settings) into a site: one highly available service on a pair of machines.
+
 // Design is a template's description of one site: its CIB configuration, its files, and what it needs of the machines.
-// [Values.Design] returns it, with at least Configuration and Serving. [newSite] adds what storage and fencing need.
+// [Values.Design] returns it, with at least Configuration and SuccessMessage.
+// [newSite] adds what storage and fencing need.
 type Design struct {
 	// Configuration is the text for crm -f.
 	Configuration string
-	// Assumed defines the existing resources that Configuration refers to, so that it can be verified offline.
-	Assumed string
-	Files   []SiteFile
+	// ExistingResources defines the existing resources that Configuration refers to,
+	// so that it can be verified offline.
+	ExistingResources string
+	// Files are written on both machines.
+	Files []SiteFile
 	// SameFiles are patterns of the files that a replacement machine copies from its peer.
 	SameFiles []string
 	// Secrets are the passwords to generate, each named as "RESOURCE PARAMETER".
 	Secrets []string
 
 	Needs
-	// Enable are template-specific preparation steps. They run just before the units in Needs.Stopped are stopped.
-	Enable []Step
+	// PrepareSteps are template-specific preparation steps.
+	// They run just before the units in Needs.Stopped are stopped.
+	PrepareSteps []Step
 	// Attribute is the node attribute that marks a machine as prepared. The cluster runs the site only on those.
 	Attribute catalog.Attribute
 
-	Volume       Volume
-	SmallestDisk int64 // in bytes
+	Volume       Volume // the file system that fails over
+	SmallestDisk int64  // in bytes
 	// MayShareDisk is true if the template also takes one disk that both machines see.
 	MayShareDisk bool
 
-	// Grows is true for a farm: a site that can have ExtraMachines besides the pair of machines that hold the data.
-	Grows bool
-	// ExtraMachines are the site's machines besides the pair. They hold no data, and do not save the answers (NAME=VALUE).
+	// IsFarm is true if the site can have ExtraMachines besides the pair of machines that hold the data.
+	IsFarm bool
+	// ExtraMachines are the site's machines besides the pair. They hold no data, and do not save the answers.
 	ExtraMachines []ExtraMachine
 	// OptionalResources are primitives that need not run anywhere for the site to work.
 	OptionalResources []string
 
-	// NeedsNewRelease is true if release 1.2.0 would misread the answers, although it knows all their variables.
-	NeedsNewRelease bool
+	// IsMisreadByOldReleases is true if release 1.2.0 knows all variables in the answers, but would render them
+	// wrongly. What that release wrote is then not reconstructed as the base of an update.
+	IsMisreadByOldReleases bool
 
 	// Caveat is a limitation of the site. It is printed first in [Site.FailoverSummary].
 	Caveat     string
 	Acceptance Acceptance
-	// Serving is the success message, such as "nginx answers at 192.0.2.10". It is printed only if clients are served.
-	Serving string
+	// SuccessMessage, such as "nginx answers at 192.0.2.10", is printed only if clients are served.
+	SuccessMessage string
 	// Afterwards has the instructions for the owner once the site is loaded. It must not claim that anything works.
 	Afterwards string
 	// ClientPorts are the ports to open in the firewall. It is empty if they are not known.
@@ -59,6 +67,7 @@ type Design struct {
 	Trials []Trial
 }
 
+// Needs is what a site requires of each of its machines.
 type Needs struct {
 	Packages  []Package
 	Programs  []string            // the owner's own programs, by path
@@ -96,6 +105,7 @@ type Port struct {
 	Units []string
 }
 
+// File is a text file with its path.
 type File struct {
 	Path string `json:"path"`
 	Text string `json:"text"`
@@ -110,7 +120,8 @@ type SiteFile struct {
 // ExtraMachine is a member of a farm besides the pair.
 type ExtraMachine struct {
 	Node string
-	// Roles are the node attributes that the machine gets when it is prepared. Runs are the primitives that it then runs.
+	// Roles are the node attributes that the machine gets when it is prepared.
+	// Runs are the primitives that it then runs.
 	Roles []catalog.Attribute
 	Runs  []string
 }

@@ -12,7 +12,9 @@ import (
 	"systole/crm/setup/template/merge"
 )
 
-// This file changes the cluster's configuration from one rendering of a site to another, and keeps the owner's edits.
+// This file changes the cluster's configuration when a site is updated, and keeps what the owner has edited by hand. It
+// is a three-way merge: the difference between the template's old text and its new one is applied to the configuration
+// as it is now. Where both have changed the same thing, the owner's version stays.
 
 // Edit is a change of the cluster's configuration.
 type Edit struct {
@@ -32,7 +34,7 @@ type Edit struct {
 // editFrom returns the edit that leads to s. recorded is the site that a machine remembers, and stored the cluster's.
 func (s Site) editFrom(recorded, stored Site, c Cluster) Edit {
 	e := Edit{Texts: []string{recorded.Rendered.Configuration}, Properties: s.propertyChanges(stored, c)}
-	if stored.Answers != recorded.Answers && stored.Answers != s.Answers {
+	if stored.Answers != recorded.Answers && stored.Answers != s.Answers { // the machine has missed an update
 		e.Texts = append(e.Texts, stored.Configuration)
 	}
 	e.Texts = append(e.Texts, s.Configuration)
@@ -80,7 +82,7 @@ func (e Edit) Apply(d *clitext.Draft, parse func(text string) (*cib.Element, err
 		parsed = append(parsed, configuration)
 	}
 	configuration := d.Configuration()
-	if len(parsed) == 1 {
+	if len(parsed) == 1 { // take the current objects as the old text, so that nothing counts as the owner's edit
 		parsed = slices.Insert(parsed, 0, merge.Counterparts(configuration, parsed[0]))
 	}
 	for i := range len(parsed) - 1 {

@@ -14,7 +14,10 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file turns a command line into the complete values that a site is to have.
+// This file turns a crm template command line into the complete values (NAME=VALUE settings, or answers) that a site is
+// to have. A new site gets them from the command line, detection and prompts. A loaded site keeps its stored values,
+// except for those that are given. A lost one keeps all that do not describe its lost machines. state.go defines those
+// three states.
 
 // Goal is what one command wants of a site. Every machine's job gets it, and plans its own steps from it.
 type Goal struct {
@@ -61,7 +64,7 @@ func (g Goal) Bind(t *Template) (Goal, error) {
 		return Goal{}, err
 	}
 	g.Template = site.Template
-	g.Template.leading = site.Values
+	g.Template.leading = site.Values // they decide what is inspected on the machines
 	return g, nil
 }
 
@@ -74,7 +77,9 @@ func (s Site) leader(c Cluster) string {
 	candidates := slices.Concat([]inspect.Machine{c.Machine(c.Here)}, c.Machines)
 	leads := func(m inspect.Machine) bool { return m.Answers != "" && c.Blocker(m.Node) == "" }
 	if s.Values.Workload().Stores() {
-		leads = func(m inspect.Machine) bool { return slices.Contains(s.Nodes.List(), m.Node) && s.Values.IsActive(m) }
+		leads = func(m inspect.Machine) bool {
+			return slices.Contains(s.Nodes.List(), m.Node) && s.Values.IsActive(m)
+		}
 	}
 	if i := slices.IndexFunc(candidates, leads); i >= 0 {
 		return candidates[i].Node
@@ -88,7 +93,8 @@ func (t *Template) checkSecrets(given form.Answers, c Cluster) error {
 	stored := c.Stored[t.Names()].Values
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		if strings.HasPrefix(stored[name], redact.Reference) && given[name] == "" {
-			const missing = "%s is missing: it was stored as a secret, which the cluster no longer has; specify %[1]s=VALUE"
+			const missing = "%s is missing: it was stored as a secret, which the cluster no longer has; " +
+				"specify %[1]s=VALUE"
 			errs = append(errs, fmt.Errorf(missing, name))
 		}
 	}
@@ -113,7 +119,8 @@ func (t *Template) change(given form.Answers, c Cluster) (form.Answers, []form.C
 		return nil, nil, err
 	}
 	wanted := t.explicit(answers)
-	maps.DeleteFunc(answers, func(name, _ string) bool { return wanted[name] == "" && given[name] == "" })
+	noLongerApplies := func(name, _ string) bool { return wanted[name] == "" && given[name] == "" }
+	maps.DeleteFunc(answers, noLongerApplies)
 	after, err := t.render(answers)
 	if err != nil {
 		return nil, nil, err
@@ -126,14 +133,17 @@ func (t *Template) change(given form.Answers, c Cluster) (form.Answers, []form.C
 			continue
 		}
 		choices = append(choices, form.Choice{Name: v.Name, Value: is, Origin: "was " + cmp.Or(was, "not used")})
-		isFixed := v.Update == form.Fixed || v.Update == form.ForNewMachine && !after.differsOnlyForNewMachines(before, c)
+		changesOldMachine := v.Update == form.ForNewMachine && !after.differsOnlyForNewMachines(before, c)
+		isFixed := v.Update == form.Fixed || changesOldMachine
 		if isFixed && was != "" && changes[v.Name] != "" {
-			refusals = append(refusals, fmt.Errorf("%s cannot change while the %s exists; it is %s", v.Name, t.Noun, was))
+			const fixed = "%s cannot change while the %s exists; it is %s"
+			refusals = append(refusals, fmt.Errorf(fixed, v.Name, t.Noun, was))
 		}
 	}
 	if refusals != nil {
 		const advice = "use crm configure edit, or %s and set it up again; these can change: %s"
-		refusals = append(refusals, fmt.Errorf(advice, t.Names().Command("--remove"), strings.Join(t.Changeable(), ", ")))
+		changeable := strings.Join(t.Changeable(), ", ")
+		refusals = append(refusals, fmt.Errorf(advice, t.Names().Command("--remove"), changeable))
 	}
 	return answers, choices, exit.With(exit.Unsatisfied, errors.Join(refusals...))
 }
@@ -165,7 +175,7 @@ func (t *Template) chooseForNewMachines(answers form.Answers, c Cluster, prompt 
 	from := form.Sources{Saved: kept, SavedIn: storedOrigin, Cluster: true, Prompt: prompt}
 	choices, err := form.Choose(t.variables(v, c), answers, from)
 	for i, choice := range choices {
-		if choice.Origin == form.FromCommandLine && given[choice.Name] == "" {
+		if choice.Origin == form.FromCommandLine && given[choice.Name] == "" { // it was added to answers above
 			choices[i].Origin = "follows from the new machines"
 		}
 	}

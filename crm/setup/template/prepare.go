@@ -44,7 +44,7 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 		storage(p.Side(m.Node))
 	}
 	if p.needsAnswersSaved(m) {
-		for _, step := range p.Enable {
+		for _, step := range p.PrepareSteps {
 			p.Add(m.Node, step)
 		}
 	}

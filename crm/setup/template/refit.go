@@ -11,8 +11,11 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file adjusts the stored values of a site: to machines that have replaced lost ones, and to other values that
-// change. In all of it, s is the site as it is stored, and a value that is in changes already is left alone.
+// This file works out which other values (NAME=VALUE settings) of a site must change along with those that a user has
+// changed, or because new machines have replaced lost ones. For example, a new machine has another host name and disk.
+//
+// In all functions, s is the site as it is stored, and changes has the values that are to differ from it. changes.Add
+// never overwrites a value, so what the user has given always wins.
 
 // Follower is implemented by [Values] that have variables which follow from others.
 type Follower interface {
@@ -36,7 +39,8 @@ func (s Site) addConsequences(changes form.Answers, c Cluster) {
 	if follower, follows := s.Values.(Follower); follows {
 		follower.Follow(changes, func(list string) string { return renamed(list, s.Nodes.List(), nodes) })
 	}
-	if s.Template.Loaded(c) { // it is an option of the whole cluster, and must not be detected again for a new address
+	// The tie-breaker is an option of the whole cluster, and must not be detected again for a new address.
+	if s.Template.Loaded(c) {
 		changes.Add(tiebreakerVariable, cmp.Or(form.Address.Format(s.Tiebreaker), "none"))
 	}
 }
@@ -77,37 +81,40 @@ func (s Site) isNew(c Cluster, node string) bool {
 	return c.IsMember(node) && m.Error == "" && m.Answers == "" && !isAdmitted
 }
 
-// half has the values that describe one machine of a pair.
-type half struct {
+// machineValues has the values that describe one machine of a pair.
+type machineValues struct {
 	node, disk, hostname string
 	mirror               netip.Addr
 }
 
-func (p *Pair) halves() [2]half {
+func (p *Pair) perMachine() [2]machineValues {
 	s := p.Storage
-	return [2]half{
+	return [2]machineValues{
 		{p.Nodes.First, s.Disks.First, s.Hostnames.First, s.Mirror.First},
 		{p.Nodes.Second, s.Disks.Second, s.Hostnames.Second, s.Mirror.Second},
 	}
 }
 
-// refitStorage detects the disk, the host name and the mirror's address of each new machine, unless the stored one fits.
+// refitStorage detects the disk, the host name and the mirror's address of each new machine,
+// unless the stored one fits.
 func (s Site) refitStorage(changes form.Answers, c Cluster, nodes form.Both[string]) {
-	if s.Storage.Kind == datastep.Shared { // the UUID is derived from the names of the first machines
-		if nodes != s.Nodes.Both || cmp.Or(changes[storageVariable], s.Storage.Text) != s.Storage.Text {
+	storage := cmp.Or(changes[storageVariable], s.Storage.Text)
+	if s.Storage.Kind == datastep.Shared {
+		// The default UUID is derived from the names of the first machines, so the disk's real one must be kept.
+		if nodes != s.Nodes.Both || storage != s.Storage.Text {
 			changes.Add(uuidVariable, s.Volume.UUID)
 		}
 		return
 	}
-	if wanted, err := parseAnySource(cmp.Or(changes[storageVariable], s.Storage.Text)); err != nil || !wanted.IsMirrored() {
+	if wanted, err := parseAnySource(storage); err != nil || !wanted.IsMirrored() {
 		return
 	}
-	halves := s.halves()
+	perMachine := s.perMachine()
 	for i, node := range nodes.List() {
 		if !s.isNew(c, node) {
 			continue
 		}
-		m, h := c.Machine(node), &halves[i]
+		m, h := c.Machine(node), &perMachine[i]
 		h.hostname = m.Hostname
 		if !HasAddress(m, h.mirror) && c.Addresses[node].IsGlobalUnicast() {
 			h.mirror = c.Addresses[node]
@@ -116,9 +123,9 @@ func (s Site) refitStorage(changes form.Answers, c Cluster, nodes form.Both[stri
 			h.disk = cmp.Or(onlyBlankDisk(m), h.disk)
 		}
 	}
-	changes.Add(storageVariable, halves[0].disk+","+halves[1].disk)
-	changes.Add(hostnamesVariable, halves[0].hostname+","+halves[1].hostname)
-	changes.Add(mirrorVariable, halves[0].mirror.String()+","+halves[1].mirror.String())
+	changes.Add(storageVariable, perMachine[0].disk+","+perMachine[1].disk)
+	changes.Add(hostnamesVariable, perMachine[0].hostname+","+perMachine[1].hostname)
+	changes.Add(mirrorVariable, perMachine[0].mirror.String()+","+perMachine[1].mirror.String())
 }
 
 // refitNetwork detects the NIC and the tie-breaker for a lost site, unless the stored ones fit the new machines.
@@ -139,11 +146,12 @@ func (s Site) refitNetwork(changes form.Answers, c Cluster) {
 // differsOnlyForNewMachines reports whether s has the same machines and storage as before, except that new machines
 // may have replaced some that are no longer members.
 func (s Site) differsOnlyForNewMachines(before Site, c Cluster) bool {
-	if s.Storage.Kind != before.Storage.Kind || s.Storage.IsNFS() && s.Storage.Text != before.Storage.Text {
+	isOtherExport := s.Storage.IsNFS() && s.Storage.Text != before.Storage.Text
+	if s.Storage.Kind != before.Storage.Kind || isOtherExport {
 		return false
 	}
-	for i, is := range s.halves() {
-		was := before.halves()[i]
+	for i, is := range s.perMachine() {
+		was := before.perMachine()[i]
 		predecessorIsGone := is.node == was.node || !c.IsMember(was.node)
 		isReplacement := s.isNew(c, is.node) && predecessorIsGone
 		if is != was && !isReplacement {
@@ -167,6 +175,7 @@ func (s Site) followFencing(changes form.Answers, c Cluster) {
 	}
 	if wanted := AfterCrash(changes[afterCrashVariable]); wanted != "" && wanted != s.Fencing.AfterCrash {
 		found := (&Fencing{AfterCrash: wanted}).findMethod(c, StatefulWorkload)
-		changes.Add(fencingVariable, string(cmp.Or(found, Unfenced))) // Fencing.check refuses that for after-crash=fence
+		// If no method is found, Fencing.check refuses after-crash=fence later.
+		changes.Add(fencingVariable, string(cmp.Or(found, Unfenced)))
 	}
 }

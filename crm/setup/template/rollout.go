@@ -9,17 +9,22 @@ import (
 	"systole/crm/control/catalog"
 )
 
-// This file plans one command for all machines of a site: which of them get a job, and in which order.
+// This file plans one crm template command for all machines of a site: which of them get a job, and in which order. It
+// only computes, and changes nothing. Two machines have a special role:
+//
+//   - The creator of a new site makes its passwords and data, which the others copy.
+//   - The leader of a loaded site (one whose resources are in the cluster) is its active machine. It changes what all
+//     machines share, so it is updated first.
 
 // Rollout is all that makes a site match a [Goal].
 type Rollout struct {
 	Site Site
 	Plan
-	Jobs []Job
+	Jobs []Job // in the order in which they run
 	// Skipped are the machines that may need a job, and cannot get one now.
 	Skipped  []Skipped
 	Warnings []string
-	// Rebuilds is true if the site is lost, and the CIB must first get the values of the new machines.
+	// Rebuilds is true if the site is [Plan.Lost], and the CIB must first get the values of the new machines.
 	Rebuilds bool
 }
 
@@ -65,32 +70,39 @@ func (g Goal) Rollout(c Cluster) (r Rollout, err error) {
 	}
 	r.Rebuilds = g.Template.Lost(c) && !c.Stored[r.Site.Names()].IsRebuilding
 	r.Warnings = r.Site.rolloutWarnings(c, r.Rebuilds)
-
-	// The leader or the creator comes first, because the others copy from it, and then the rest of the pair.
-	nodes := distinct([]string{g.Leader, r.Creator}, r.Site.Members(), slices.Sorted(maps.Keys(r.Steps)))
-	var early, late []Job // before and after the configuration is loaded
-	for _, node := range Without(nodes, []string{""}) {
-		job := Job{Node: node, Task: Match, Update: updates[node], Steps: r.Steps[node]}
-		if job.Update != nil {
-			job.OnlyUpdates = job.Steps == nil
-			job.Steps = slices.DeleteFunc(slices.Clone(job.Steps), job.Update.takes)
-		}
-		isNeeded := job.Update != nil || job.Steps != nil
-		switch {
-		case c.Blocker(node) != "" && (isNeeded || c.Machine(node).Error != ""):
-			r.skip(node, c.Blocker(node))
-		case !isNeeded:
-		case r.Handover != nil && node != r.Creator && !slices.Contains(r.Handover.Awaits, node):
-			late = append(late, job)
-		default:
-			early = append(early, job)
-		}
-	}
-	r.Jobs = slices.Concat(early, r.loading(c), late)
+	beforeLoad, afterLoad := r.machineJobs(g, c, updates)
+	r.Jobs = slices.Concat(beforeLoad, r.loadJob(c), afterLoad)
 	if !r.Loaded && r.isSkipped(r.Creator) && len(r.Jobs) == 0 {
 		return Rollout{}, exit.Errorf(exit.Unsatisfied, "%s must begin, but %s", r.Creator, c.Blocker(r.Creator))
 	}
 	return r, nil
+}
+
+// machineJobs returns the job of each machine that needs one, and records those that must be skipped.
+func (r *Rollout) machineJobs(g Goal, c Cluster, updates map[string]*PlannedUpdate) (beforeLoad, afterLoad []Job) {
+	// The leader or the creator comes first, and then the rest of the pair. Only one of those two is set.
+	nodes := distinct([]string{g.Leader, r.Creator}, r.Site.Members(), slices.Sorted(maps.Keys(r.Steps)))
+	for _, node := range Without(nodes, []string{""}) {
+		job := Job{Node: node, Task: Match, Update: updates[node], Steps: r.Steps[node]}
+		if job.Update != nil {
+			job.OnlyUpdates = job.Steps == nil
+			job.Steps = slices.DeleteFunc(slices.Clone(job.Steps), job.Update.takes) // no step is taken twice
+		}
+		isNeeded := job.Update != nil || job.Steps != nil
+		mayBeNeeded := isNeeded || c.Machine(node).Error != "" // a machine that was not inspected may need anything
+		// The handover of a running service waits only for some machines.
+		mayComeAfterLoad := r.Handover != nil && node != r.Creator && !slices.Contains(r.Handover.Awaits, node)
+		switch {
+		case mayBeNeeded && c.Blocker(node) != "":
+			r.skip(node, c.Blocker(node))
+		case !isNeeded: // it is up to date
+		case mayComeAfterLoad:
+			afterLoad = append(afterLoad, job)
+		default:
+			beforeLoad = append(beforeLoad, job)
+		}
+	}
+	return beforeLoad, afterLoad
 }
 
 // planUpdates fills in the update of each prepared machine that needs one.
@@ -99,26 +111,28 @@ func (r *Rollout) planUpdates(g Goal, c Cluster, updates map[string]*PlannedUpda
 	if err != nil {
 		return err
 	}
-	blocker := fmt.Sprintf("the %s runs on no machine; start it, or see crm explain %s", r.Site.Noun(), r.Site.Names().Group())
+	// leaderBlocker says why no job can run on the active machine; "" if one can.
+	leaderBlocker := fmt.Sprintf("the %s runs on no machine; start it, or see crm explain %s",
+		r.Site.Noun(), r.Site.Names().Group())
 	if g.Leader != "" {
-		blocker = c.Blocker(g.Leader)
+		leaderBlocker = c.Blocker(g.Leader)
 	}
-	if blocker != "" && latest.Answers != r.Site.Answers {
-		return exit.Errorf(exit.Unsatisfied, "the values can change only on the active machine, but %s", blocker)
+	if leaderBlocker != "" && latest.Answers != r.Site.Answers {
+		return exit.Errorf(exit.Unsatisfied, "the values can change only on the active machine, but %s", leaderBlocker)
 	}
 	for _, node := range distinct([]string{g.Leader}, r.Site.Nodes.List()) {
-		if c.Machine(node).Answers == "" {
+		if isPrepared := c.Machine(node).Answers != ""; !isPrepared {
 			continue
 		}
 		u, err := g.Update(c.On(node))
 		switch {
 		case err != nil:
 			return err
-		case u.Done():
+		case u.Done(): // it is up to date
 		case c.Blocker(node) != "":
 			r.skip(node, c.Blocker(node))
-		case u.AwaitsLeader && blocker != "":
-			r.skip(node, "it is updated after the active machine, but "+blocker)
+		case u.AwaitsLeader && leaderBlocker != "":
+			r.skip(node, "it is updated after the active machine, but "+leaderBlocker)
 		default:
 			plan, err := u.Plan(c.On(node))
 			if err != nil {
@@ -130,10 +144,10 @@ func (r *Rollout) planUpdates(g Goal, c Cluster, updates map[string]*PlannedUpda
 	return nil
 }
 
-// loading returns the job that loads the configuration, unless the site is loaded or waits for a skipped machine.
-func (r Rollout) loading(c Cluster) []Job {
+// loadJob returns the job that loads the configuration, unless the site is loaded or waits for a skipped machine.
+func (r Rollout) loadJob(c Cluster) []Job {
 	job := Job{Node: r.Creator, Task: Load, Steps: r.Properties}
-	awaited := slices.Collect(maps.Keys(r.Steps))
+	awaited := slices.Collect(maps.Keys(r.Steps)) // the machines that must be prepared first
 	switch {
 	case r.Handover != nil:
 		job.Steps = slices.Concat(job.Steps, r.Handover.Before)
@@ -161,7 +175,8 @@ func (s Site) rolloutWarnings(c Cluster, rebuilds bool) []string {
 	if !s.Template.Loaded(c) {
 		warnings := s.Warnings(c)
 		if rebuilds && c.HasFenceDevices && s.Fencing.Way != ByIPMI {
-			warnings = append(warnings, "the fence devices are those of the lost machines; run crm cluster fencing setup")
+			warnings = append(warnings, "the fence devices are those of the lost machines; "+
+				"run crm cluster fencing setup")
 		}
 		return warnings
 	}
@@ -200,7 +215,7 @@ func (c Consents) Check(steps ...[]Step) error {
 	return nil
 }
 
-// Consents returns those that the job needs.
+// Consents returns the job's steps that format or copy, for the owner to confirm.
 func (j Job) Consents() (named Consents) {
 	for _, s := range j.allSteps() {
 		if s.NeedsConsent() {

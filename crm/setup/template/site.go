@@ -90,8 +90,8 @@ type Output struct {
 	// Files have paths below the site's directory. The scripts come first, in the order in which they are loaded.
 	Files []File
 	Nodes []string // the site's machines
-	// Assumed defines the existing resources that the scripts refer to, so that they can be verified offline.
-	Assumed string
+	// ExistingResources defines the existing resources that the scripts refer to, so that they can be verified offline.
+	ExistingResources string
 }
 
 func (s Site) Output() Output {
@@ -104,7 +104,7 @@ func (s Site) Output() Output {
 
 // OutputOf returns one configuration of the site, without the files.
 func (s Site) OutputOf(configuration string) Output {
-	return Output{Files: []File{{"site.crm", s.WithDate(configuration)}}, Nodes: s.Members(), Assumed: s.Assumed}
+	return Output{Files: []File{{"site.crm", s.WithDate(configuration)}}, Nodes: s.Members(), ExistingResources: s.ExistingResources}
 }
 
 // Script concatenates the crm scripts among the files.

@@ -13,8 +13,14 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file says what the cluster and its machines know of a site: whether it is new, loaded or lost, and with which
-// values. DESIGN.md has a table of these states.
+// This file says what the cluster and its machines know of a site (a service that crm template has set up).
+//
+//   - A site is new while the CIB (the cluster's configuration) has none of its resources.
+//   - It is loaded if the CIB has them, and its machines were prepared for it.
+//   - It is lost if the CIB has them, but all its machines are new, as after a restore.
+//
+// Its values, also called answers, are its NAME=VALUE settings. The cluster stores them, and each prepared machine
+// keeps a copy, its "record". DESIGN.md has a table of the states.
 
 // Loaded reports whether the site is in the CIB, on machines that were prepared for it.
 func (t *Template) Loaded(c Cluster) bool {
@@ -41,7 +47,9 @@ func (t *Template) hasResources(c Cluster) bool {
 	// A site may consist of only a virtual IP. An unnamed VIP could belong to any template, so it counts only together
 	// with the location constraint that an AnyNumber template creates.
 	hasVIPConstraint := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
-	hasOwnVIP := has(catalog.VIP) && (t.site != "" || t.AnyNumber && hasVIPConstraint)
+	isNamed := t.site != ""
+	isClaimedByConstraint := t.AnyNumber && hasVIPConstraint
+	hasOwnVIP := has(catalog.VIP) && (isNamed || isClaimedByConstraint)
 	return hasOwnVIP || slices.ContainsFunc(t.Main, has)
 }
 
@@ -101,13 +109,16 @@ func (t *Template) explicit(answers form.Answers) form.Answers {
 	return form.Explicit(t.Variables(), all)
 }
 
-// Absent says that the site is not loaded.
+// Absent returns the message that the site is not loaded.
 func (t *Template) Absent() string {
 	return strings.TrimSpace("the cluster has no " + t.Noun + " " + t.site)
 }
 
 // MayHavePassword reports whether a value must be stored as a secret: it has a password, or the arguments of a command.
 func MayHavePassword(name, value string) bool {
-	isCommand := name == agent.ClaimParam || name == CheckVariable && Check(value).Spec().Kind == check.Script
-	return redact.Value(name, value) != value || isCommand && strings.ContainsAny(value, " \t")
+	isCheckScript := name == CheckVariable && Check(value).Spec().Kind == check.Script
+	isCommand := name == agent.ClaimParam || isCheckScript
+	hasArguments := isCommand && strings.ContainsAny(value, " \t")
+	hasPassword := redact.Value(name, value) != value
+	return hasPassword || hasArguments
 }

@@ -59,7 +59,7 @@ type Template struct {
 	UpgradeAnswers func(form.Answers)
 
 	site    string // the site's name, set by ForSite
-	leading Values // only the variables that decide what to inspect (form.Variable.Leading); nil for an unnamed site
+	leading Values // only the variables that decide what to inspect (form.Variable.BeforeInspection); nil for an unnamed site
 }
 
 // Names returns the naming scheme of the site's resources, files and commands.

@@ -52,7 +52,7 @@ func (s Site) effectiveTiebreaker(c Cluster) string {
 // FailoverSummary describes what happens when a machine fails, and which risks remain.
 func (s Site) FailoverSummary(c Cluster) string {
 	policy := c.Options.UnfencedTakeover()
-	if policy == options.TakeoverUnchosen && s.Grows {
+	if policy == options.TakeoverUnchosen && s.IsFarm {
 		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
 	}
 	hasMajority := s.Voters(c) > 2

@@ -51,7 +51,7 @@ func TestVariablesAreComplete(t *testing.T) {
 				t.Errorf("%s: the condition of %s needs both Text and Holds", tmpl.Name, v.Name)
 			case slices.Index(all, v.DependsOn) >= i:
 				t.Errorf("%s: %s follows %s, which comes later", tmpl.Name, v.Name, v.DependsOn)
-			case i > 0 && v.Leading && !tmpl.Variables()[i-1].Leading:
+			case i > 0 && v.BeforeInspection && !tmpl.Variables()[i-1].BeforeInspection:
 				t.Errorf("%s: %s leads, so it must come before the variables that do not", tmpl.Name, v.Name)
 			}
 		}

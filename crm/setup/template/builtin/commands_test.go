@@ -281,7 +281,7 @@ func (s *story) commit(site Site, edit template.Edit, c Cluster, isRebuilding bo
 func (s *story) parser(site Site) func(string) (*cib.Element, error) {
 	return func(text string) (*cib.Element, error) {
 		draft := clitext.NewDraft(cib.Empty().Configuration())
-		err := draft.Load(site.Assumed+"\n"+draftable(site.WithDate(text)), clitext.LoadUpdate)
+		err := draft.Load(site.ExistingResources+"\n"+draftable(site.WithDate(text)), clitext.LoadUpdate)
 		return draft.Configuration(), err
 	}
 }

@@ -71,7 +71,7 @@ func (s *story) load(site Site, c Cluster, job template.Job) error {
 		}
 		s.out.say("load on %s:", site.Members())
 		s.out.text("site.crm", site.Script())
-		s.out.quote(site.Assumed)
+		s.out.quote(site.ExistingResources)
 		s.configure(site.Script())
 		s.store(site, c, false)
 		s.checkCatalog(site)
@@ -83,7 +83,7 @@ func (s *story) load(site Site, c Cluster, job template.Job) error {
 	for _, node := range site.ExtraNodes() {
 		s.out.say("awaited on %s: %s", node, site.RequiredResources(node))
 	}
-	s.out.quote(site.Serving + "\n" + site.Afterwards)
+	s.out.quote(site.SuccessMessage + "\n" + site.Afterwards)
 	return err
 }
 

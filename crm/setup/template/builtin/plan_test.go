@@ -406,7 +406,7 @@ func TestAllVariantsRender(t *testing.T) {
 			if err == nil {
 				_, err = clitext.Statements(site.Script())
 			}
-			if err != nil || site.Serving == "" || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 2}), ".") || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 3}), ".") {
+			if err != nil || site.SuccessMessage == "" || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 2}), ".") || !strings.HasSuffix(site.FailoverSummary(Cluster{Voters: 3}), ".") {
 				t.Fatalf("%s %s: %v", tmpl.Name, chosen, err)
 			}
 		})

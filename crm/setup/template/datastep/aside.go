@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// This file sets a machine's own, outdated copy of a service's directories aside, so that no job reads or writes it while the
-// service runs elsewhere. For the service pg and the directory /var/lib/postgresql, it uses these names:
+// This file sets a machine's own, outdated copy of a service's directories aside, so that no job reads or writes it
+// while the service runs elsewhere. For the service pg and the directory /var/lib/postgresql, it uses these names:
 //
 //	/var/lib/postgresql              the mount point: empty but for the [keptFiles], and write-protected (protect.go)
 //	/var/lib/postgresql.before-pg    the old copy
@@ -22,30 +22,34 @@ import (
 //
 // The contents move, and the directory stays: the cluster may mount on it at any moment, or has already done so.
 
-// StaysInPlace reports whether a directory is never set aside. Client programs and package scripts need their settings in /etc.
+// StaysInPlace reports whether a directory is never set aside.
+// Client programs and package scripts need their settings in /etc.
 func StaysInPlace(dir string) bool { return strings.HasPrefix(dir, "/etc/") }
 
-// AsideFile returns the file that exists while a directory is set aside. It has the text [Unfinished] while files are being moved,
-// and afterwards the script that protects the mount point.
+// AsideFile returns the file that exists while a directory is set aside. It has the text [Unfinished] while files are
+// being moved, and afterwards the script that protects the mount point.
 func AsideFile(markFile, dir string) string {
 	return filepath.Join(asideDir(markFile), url.PathEscape(dir))
 }
 
 func asideDir(markFile string) string { return markFile + ".aside" }
 
-// Unfinished is a script that does nothing.
+// Unfinished is the text of an [AsideFile] while files are being moved. dpkg runs that file, so it is a shell comment.
 const Unfinished = "# The files are being moved.\n"
 
-// SetAside sets this machine's own files in Dirs aside, whether or not the storage is mounted on them. All other directories that
-// were set aside for the service get their files back.
+// SetAside sets this machine's own files in Dirs aside, whether or not the storage is mounted on them. All other
+// directories that were set aside for the service get their files back.
 type SetAside struct {
 	Service Service
 	Dirs    []string // all that the cluster mounts, or is about to
 }
 
-func (a SetAside) Run(ctx context.Context, h Host) error { return a.Service.locked(ctx, h, a.converge) }
+// Run can be repeated after an interruption at any point.
+func (a SetAside) Run(ctx context.Context, h Host) error {
+	return a.Service.locked(ctx, h, a.reconcile)
+}
 
-func (a SetAside) converge(ctx context.Context, h Host) error {
+func (a SetAside) reconcile(ctx context.Context, h Host) error {
 	s := a.Service
 	outdated, err := a.outdatedDirs(ctx, h)
 	if err != nil {
@@ -73,18 +77,23 @@ func (a SetAside) converge(ctx context.Context, h Host) error {
 func (a SetAside) outdatedDirs(ctx context.Context, h Host) ([]string, error) {
 	s := a.Service
 	mark, _ := os.ReadFile(s.Storage.MarkFile) // the second machine of a shared disk has none
+	// In these two states of the storage, the data has not been copied to it yet, or has been copied back.
 	holdsData := string(mark) == Formatted.Text(s.Storage.Source) || string(mark) == Returned.Text(s.Storage.Source)
 	if holdsData && len(a.Dirs) > 0 {
-		return nil, fmt.Errorf("the files of %s may be the data of %s; finish the last --apply or --remove", s.Node, s.Name)
+		return nil, fmt.Errorf("the files of %s may be the data of %s; finish the last --apply or --remove",
+			s.Node, s.Name)
 	}
 	wasLoaded, err := h.Cluster.AnyNodeHas(ctx, s.Attribute, Origin)
 	if err != nil || !wasLoaded { // the standby may be prepared first
 		return a.Dirs, err
 	}
-	mountPoints, err := h.Cluster.MountPoints(ctx) // the owner may have deleted a resource, so that the units use the local files
-	return slices.DeleteFunc(slices.Clone(a.Dirs), func(dir string) bool { return !slices.Contains(mountPoints, dir) }), err
+	// The owner may have deleted a directory's resource. The units then use the local files, which must stay.
+	mountPoints, err := h.Cluster.MountPoints(ctx)
+	isUnmanaged := func(dir string) bool { return !slices.Contains(mountPoints, dir) }
+	return slices.DeleteFunc(slices.Clone(a.Dirs), isUnmanaged), err
 }
 
+// dirsSetAside returns the directories that have an [AsideFile].
 func (s Service) dirsSetAside() (dirs []string, err error) {
 	entries, err := os.ReadDir(asideDir(s.Storage.MarkFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,8 +128,8 @@ func (u Unprotect) Run(ctx context.Context, h Host) error {
 // ownCopy is this machine's own directory, beneath whatever the cluster mounts on it.
 type ownCopy struct {
 	beneath
-	service Service
-	record  string // its AsideFile
+	service   Service
+	asideFile string // its [AsideFile], which records how far the work has got
 }
 
 const movingSuffix = ".systole-old"
@@ -144,13 +153,14 @@ func (s Service) withOwnCopy(dir string, do func(ownCopy, context.Context, Host)
 }
 
 func (c ownCopy) setAside(ctx context.Context, h Host) error {
-	return h.inOrder(ctx, c.empty, c.rename(movingSuffix, c.service.oldCopySuffix()), c.runProtection(writeProtect))
+	return h.inOrder(ctx, c.moveFilesOut, c.nameOldCopy(), c.runProtection(writeProtect))
 }
 
-// empty moves the old files out of the directory. It does that only once, since what appears there later is no part of the old copy.
-func (c ownCopy) empty(ctx context.Context, h Host) error {
-	text, err := os.ReadFile(c.record)
-	if err == nil && string(text) != Unfinished {
+// moveFilesOut moves the old files out of the directory.
+// It does that only once, since what appears there later is no part of the old copy.
+func (c ownCopy) moveFilesOut(ctx context.Context, h Host) error {
+	text, err := os.ReadFile(c.asideFile)
+	if isDone := err == nil && string(text) != Unfinished; isDone {
 		return nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -168,9 +178,12 @@ func (c ownCopy) empty(ctx context.Context, h Host) error {
 func (c ownCopy) putBack(ctx context.Context, h Host) error {
 	moving, leftovers := c.sibling(movingSuffix), c.sibling(c.service.leftoversSuffix())
 	return h.inOrder(ctx,
-		c.empty, c.rename(movingSuffix, c.service.oldCopySuffix()),
+		// Complete an interrupted setAside.
+		c.moveFilesOut, c.nameOldCopy(),
+		// Clear the directory of what has appeared in it since.
 		c.runProtection(allowWrites),
 		moveContents(c.self(), leftovers, h.keptIn(c.beneath)), removeIfEmpty(leftovers),
+		// Move the old files back.
 		c.rename(c.service.oldCopySuffix(), movingSuffix),
 		c.setRecord(Unfinished),
 		moveContents(moving, c.self(), keptFiles{}), removeIfEmpty(moving),
@@ -180,8 +193,11 @@ func (c ownCopy) putBack(ctx context.Context, h Host) error {
 
 // release lifts the write protection, and forgets that the directory was set aside.
 func (c ownCopy) release(ctx context.Context, h Host) error {
-	return h.inOrder(ctx, c.rename(movingSuffix, c.service.oldCopySuffix()), c.runProtection(allowWrites), c.removeRecord)
+	return h.inOrder(ctx, c.nameOldCopy(), c.runProtection(allowWrites), c.removeRecord)
 }
+
+// nameOldCopy gives the directory that has received the old files its final name.
+func (c ownCopy) nameOldCopy() operation { return c.rename(movingSuffix, c.service.oldCopySuffix()) }
 
 // rename renames a sibling of the directory, if it exists. One that is in the way gets a numbered suffix.
 func (c ownCopy) rename(fromSuffix, toSuffix string) operation {
@@ -194,13 +210,13 @@ func (c ownCopy) rename(fromSuffix, toSuffix string) operation {
 }
 
 func (c ownCopy) setRecord(text string) operation {
-	return func(context.Context, Host) error { return writeDurably(c.record, text) }
+	return func(context.Context, Host) error { return writeDurably(c.asideFile, text) }
 }
 
-func (c ownCopy) removeRecord(context.Context, Host) error { return os.Remove(c.record) }
+func (c ownCopy) removeRecord(context.Context, Host) error { return os.Remove(c.asideFile) }
 
-// moveContents moves all but the kept files from one directory into another, which only root may enter if it is new. It merges
-// directories that exist in both. It does nothing if from does not exist.
+// moveContents moves all but the kept files from one directory into another, which only root may enter if it is new. It
+// merges directories that exist in both. It does nothing if from does not exist.
 func moveContents(from, to string, kept keptFiles) operation {
 	return func(ctx context.Context, h Host) error {
 		entries, err := os.ReadDir(from)
@@ -222,11 +238,11 @@ func moveContents(from, to string, kept keptFiles) operation {
 // moveEntry moves a file or a directory. The paths in kept are relative to it.
 func (h Host) moveEntry(ctx context.Context, from, to string, kept keptFiles) error {
 	switch {
-	case slices.Contains(kept.whole, "."):
+	case slices.Contains(kept.whole, "."): // the entry itself is kept
 		return nil
-	case isDirectory(from) && !kept.isEmpty():
+	case isDirectory(from) && !kept.isEmpty(): // something below it is kept
 		return h.inOrder(ctx, moveContents(from, to, kept), removeIfEmpty(to))
-	case isDirectory(from) && isDirectory(to):
+	case isDirectory(from) && isDirectory(to): // merge them
 		return h.inOrder(ctx, moveContents(from, to, kept), removeIfEmpty(from))
 	}
 	return h.move(ctx, from, to)

@@ -11,15 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beneath gives access to a local directory and its siblings, regardless of what is mounted on it now or later. Ordinary paths
-// would lead to the service's real data as soon as the cluster mounts the storage.
+// This file opens a machine's own directory beneath a mount point. aside.go moves outdated files out of it while the
+// cluster runs, and must never touch the files that the cluster mounts on top.
+
+// beneath gives access to a local directory and its siblings, regardless of what is mounted on it now or later.
+// Ordinary paths would lead to the service's real data as soon as the cluster mounts the storage.
 type beneath struct {
 	dir             string // the ordinary path
 	parentFD, dirFD int
 }
 
-// openBeneath opens a directory through a private copy of its parent's mount, which lacks the mounts below it. The caller must
-// close the result.
+// openBeneath opens a directory through a private copy of its parent's mount, which lacks the mounts below it.
+// The caller must close the result.
 func openBeneath(dir string) (beneath, error) {
 	parent := filepath.Dir(dir)
 	parentFD, err := unix.OpenTree(unix.AT_FDCWD, parent, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
@@ -37,7 +40,8 @@ func openBeneath(dir string) (beneath, error) {
 	b := beneath{dir, parentFD, dirFD}
 	if id := mountID(dirFD); id == "" || id != mountID(parentFD) {
 		b.close()
-		return beneath{}, fmt.Errorf("this machine's own %s is hidden by a mount; move the service to the other machine", dir)
+		return beneath{}, fmt.Errorf("this machine's own %s is hidden by a mount; "+
+			"move the service to the other machine", dir)
 	}
 	return b, nil
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// This file decides what stays in a directory that is set aside: the few files without which the machine itself would break.
+// This file decides what stays in a directory that is set aside:
+// the few files without which the machine itself would break.
 
 // keptFiles has paths relative to a directory. Their parent directories stay too.
 type keptFiles struct {
@@ -45,14 +46,15 @@ func (h Host) keptIn(local beneath) (kept keptFiles) {
 	return kept
 }
 
-// homesIn returns the homes of the accounts that can log in, relative to the directory. All entries of /home count, because
-// their users may come from a directory service.
+// homesIn returns the homes of the accounts that can log in, relative to the directory. All entries of /home count,
+// because their users may come from a directory service.
 func (h Host) homesIn(local beneath) (homes []string) {
 	const homeField, shellField = 5, 6
+	noLoginShells := []string{"nologin", "false"}
 	accounts, _ := linesOf(h.systemPath("etc/passwd"))
 	for _, account := range accounts {
 		fields := strings.Split(account, ":")
-		if len(fields) > shellField && !slices.Contains([]string{"nologin", "false"}, filepath.Base(fields[shellField])) {
+		if len(fields) > shellField && !slices.Contains(noLoginShells, filepath.Base(fields[shellField])) {
 			homes = append(homes, relativeTo(local.dir, fields[homeField])...)
 		}
 	}
@@ -66,8 +68,8 @@ func (h Host) homesIn(local beneath) (homes []string) {
 	return slices.DeleteFunc(slices.Compact(homes), func(home string) bool { return !isDirectory(local.self() + home) })
 }
 
-// addLoginFiles keeps what a login may need: .ssh, and files such as .profile or .google_authenticator. Some logins also write
-// to the home, so it stays writable, unless it is the service's directory itself.
+// addLoginFiles keeps what a login may need: .ssh, and files such as .profile or .google_authenticator. Some logins
+// also write to the home, so it stays writable, unless it is the service's directory itself.
 func (k *keptFiles) addLoginFiles(local beneath, home string) {
 	entries, _ := os.ReadDir(local.self() + home)
 	for _, entry := range entries {
@@ -104,8 +106,8 @@ func linkTarget(link, dir string) string {
 	return filepath.Join(dir, target)
 }
 
-// fileAndLinksTo returns the regular file at a relative path, with the symbolic links on the way to it, such as "current" in
-// current/app.service. It returns nil if the path leads to anything else, or out of the directory.
+// fileAndLinksTo returns the regular file at a relative path, with the symbolic links on the way to it, such as
+// "current" in current/app.service. It returns nil if the path leads to anything else, or out of the directory.
 func fileAndLinksTo(local beneath, path string) (links []string) {
 	const maxLinks = 8
 	reached, remaining := ".", strings.Split(path, "/")

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file write-protects a mount point whose files were set aside. Most jobs run as root, which ignores permissions, so it uses
-// the immutable flag. That does not hinder a mount. Package scripts must write there, so dpkg lifts the flag while it runs.
+// This file write-protects a mount point whose files were set aside. Most jobs run as root, which ignores permissions,
+// so it uses the immutable flag. That does not hinder a mount. Package scripts must write there, so dpkg lifts the flag
+// while it runs.
 //
 // A shell script sets and lifts the flag, because dpkg must go on working after a downgrade or removal of Systole.
 
@@ -24,9 +25,9 @@ const (
 	allowWrites  protection = "-i"
 )
 
-// protectionText takes the directory and find's arguments for the exceptions. The script's second argument is a path that leads
-// beneath any mount. Without it, the script leaves a mounted directory alone. It checks again after cd, which pins what it has
-// entered, so that a failover at that moment cannot make it protect the real data.
+// protectionText takes the directory and find's arguments for the exceptions. The script's second argument is a path
+// that leads beneath any mount. Without it, the script leaves a mounted directory alone. It checks again after cd,
+// which pins what it has entered, so that a failover at that moment cannot make it protect the real data.
 const protectionText = `# Written by crm template service. Run this with +i or -i to forbid or allow writes to the unused mount point.
 dir=%s
 if [ -n "$2" ]; then
@@ -57,7 +58,7 @@ func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFile
 func ShellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 func (c ownCopy) runProtection(change protection) operation {
-	return program("sh", c.record, string(change), c.self())
+	return program("sh", c.asideFile, string(change), c.self())
 }
 
 // updateDpkgHook makes dpkg run the service's scripts, or removes the hook when none is left.
@@ -74,7 +75,8 @@ func (s Service) updateDpkgHook(_ context.Context, h Host) error {
 	}
 	// dpkg gives up if a hook fails.
 	const command = `for script in %s/*; do [ ! -f "$script" ] || sh "$script" %s || true; done`
-	return writeDurably(hook, fmt.Sprintf("# Written by crm template service: packages may write to the unused mount points of %s.\n", s.Name)+
+	const header = "# Written by crm template service: packages may write to the unused mount points of %s.\n"
+	return writeDurably(hook, fmt.Sprintf(header, s.Name)+
 		"pre-invoke="+fmt.Sprintf(command, scripts, allowWrites)+"\n"+
 		"post-invoke="+fmt.Sprintf(command, scripts, writeProtect)+"\n")
 }

@@ -59,8 +59,8 @@ type Variable struct {
 
 	// Internal is true if the variable is saved with the answers, but users cannot set it.
 	Internal bool
-	// Leading is true if the value is needed to inspect the machines, as the names of units are. Such variables come first.
-	Leading bool
+	// BeforeInspection is true if the value is needed to inspect the machines, as the names of units are. Such variables come first.
+	BeforeInspection bool
 	// Provisional is true if the saved value is ignored until the site's configuration is in the CIB.
 	Provisional bool
 	// Implicit is true if the variable is not saved while it has its default. Package template sets this.

@@ -161,12 +161,12 @@ func (v *Values) Design() (template.Design, error) {
 		Configuration: v.configuration(startParallel), Afterwards: texts.Render("lamp-pair.txt", v),
 		SameFiles: v.SameFiles(), Secrets: v.secrets(), Needs: v.needs(),
 		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
-		ClientPorts:     []template.ClientPort{"80/tcp", "443/tcp"},
-		NeedsNewRelease: strings.ContainsAny(v.Title, `"\`), // the frozen texts do not quote the title
+		ClientPorts:            []template.ClientPort{"80/tcp", "443/tcp"},
+		IsMisreadByOldReleases: strings.ContainsAny(v.Title, `"\`), // the frozen texts do not quote the title
 	}
-	d.Serving = "WordPress answers at http://" + v.Host + "/"
+	d.SuccessMessage = "WordPress answers at http://" + v.Host + "/"
 	if v.App == Own {
-		d.Serving = "An empty site answers at http://" + v.Host + "/"
+		d.SuccessMessage = "An empty site answers at http://" + v.Host + "/"
 	}
 	for _, f := range v.siteFiles() {
 		file := template.File{Path: f.path, Text: texts.Render(f.name, v)}
@@ -174,7 +174,7 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	if v.Edition != firstEdition {
 		d.Attribute = v.Names().Attribute()
-		d.Enable = []template.Step{v.enableStep()}
+		d.PrepareSteps = []template.Step{v.enableStep()}
 	}
 	if v.IsFarm() {
 		v.addFarm(&d)

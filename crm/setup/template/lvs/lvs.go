@@ -62,7 +62,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	name := []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
 		Meaning: "a name that tells this load balancer from the cluster's other sites",
-		Default: "none", Asked: form.Never, Leading: true,
+		Default: "none", Asked: form.Never, BeforeInspection: true,
 	}}
 	return slices.Concat(name, v.AddressVariables(c, form.Changeable), []form.Variable{{
 		Name: template.CloneVariable, Value: form.Bind(&v.Beside, template.CloneKind),
@@ -150,11 +150,11 @@ func (v *Values) Workload() template.Workload { return template.StatelessWorkloa
 
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
-	d.Serving = "The site answers at " + v.Address.String()
+	d.SuccessMessage = "The site answers at " + v.Address.String()
 	d.Modules = []string{"ip_vs"}
 	d.Directors = template.Directors{Nodes: v.Nodes.List(), Sync: v.Syncs()}
 	if v.Beside != "" {
-		d.Assumed = texts.Render("assumed.crm", v)
+		d.ExistingResources = texts.Render("assumed.crm", v)
 	}
 	service := inspect.VirtualService{Address: netip.AddrPortFrom(v.Address, v.Port)}
 	for _, server := range v.Servers {

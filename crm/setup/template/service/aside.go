@@ -8,7 +8,10 @@ import (
 	"systole/crm/setup/template/datastep"
 )
 
-// This file plans what happens to each machine's own copy of the directories, which is outdated once the storage has the data.
+// This file plans what happens to each machine's own copy of a service's directories, which is outdated once the
+// storage that fails over has the data. Such a copy is "set aside": its files move to DIRECTORY.before-NAME, so that
+// nothing uses them by mistake. The "source" is the machine whose copy became the service's data. Package datastep does
+// the work.
 
 // dirsToSetAside returns the directories whose old copy must not stay visible.
 func (v *Values) dirsToSetAside() []string {
@@ -17,7 +20,8 @@ func (v *Values) dirsToSetAside() []string {
 
 func (v *Values) asideFile(dir string) string { return datastep.AsideFile(v.Volume().MarkFile, dir) }
 
-// asideFiles returns the files that show which directories a machine has set aside, and a pattern that matches any such file.
+// asideFiles returns the files that show which directories a machine has set aside,
+// and a pattern that matches any such file.
 func (v *Values) asideFiles() (files []string) {
 	for _, dir := range v.dirsToSetAside() {
 		files = append(files, v.asideFile(dir))
@@ -40,7 +44,8 @@ func (v *Values) hasOldCopies(c template.Cluster, m inspect.Machine) bool {
 	})
 }
 
-// setAsideStep returns the step that sets the old copies aside, and gives back those of directories that no longer fail over.
+// setAsideStep returns the step that sets the old copies aside,
+// and gives back those of directories that no longer fail over.
 func (p planner) setAsideStep(s template.Side) template.Step {
 	what := "keep this machine's own " + commaList(p.v.dirsToSetAside()) + " as DIRECTORY.before-" + p.Name +
 		", and leave an empty, write-protected mount point"
@@ -52,33 +57,34 @@ func (p planner) setAsideStep(s template.Side) template.Step {
 
 func (p planner) putBackStep(s template.Side) template.Step {
 	what := "put back the files that were set aside as DIRECTORY.before-" + p.Name
-	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s)}}
+	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s), Dirs: nil}} // none stays aside
 }
 
-// planOldCopy adds the step of --apply for a machine's own files. The source sets its files aside only after the handover.
+// planOldCopy adds the step of --apply for a machine's own files.
+// The source sets its files aside only after the handover.
 func (p planner) planOldCopy(s template.Side) {
 	hasSetAside := template.HasFile(s.Machine, p.v.anyAsideFile())
 	switch {
-	case p.Loaded:
+	case p.Loaded: // the cluster runs the service
 		if p.v.hasOldCopies(p.Cluster, s.Machine) {
 			p.Add(s.Node, p.setAsideStep(s))
 		}
 	case p.wasLoaded(): // the resources were deleted, so it is not known which copy will be used
-	case s.Node == p.Creator:
+	case s.Node == p.Creator: // the source of a new service needs its files
 		if hasSetAside { // it was prepared as the standby, but from= has changed since
 			p.Add(s.Node, p.putBackStep(s))
 		}
-	default:
-		isMissing := func(dir string) bool { return p.v.showsOldCopy(s.Machine, dir) }
+	default: // the standby of a new service
+		isStillVisible := func(dir string) bool { return p.v.showsOldCopy(s.Machine, dir) }
 		dirsMayHaveChanged := hasSetAside && s.Answers != p.Answers.Text
-		if slices.ContainsFunc(p.v.dirsToSetAside(), isMissing) || dirsMayHaveChanged {
+		if slices.ContainsFunc(p.v.dirsToSetAside(), isStillVisible) || dirsMayHaveChanged {
 			p.Add(s.Node, p.setAsideStep(s))
 		}
 	}
 }
 
-// oldCopyRemovalStep returns the step of --remove for a machine's own files. Those of the source are an outdated state of the
-// service's data, so they stay aside. The other machine's never were that data.
+// oldCopyRemovalStep returns the step of --remove for a machine's own files. Those of the source are an outdated state
+// of the service's data, so they stay aside. The other machine's never were that data.
 func (p planner) oldCopyRemovalStep(s template.Side, result outcome) template.Step {
 	if s.Node != p.v.From && result == idle {
 		return p.putBackStep(s)

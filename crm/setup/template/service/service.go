@@ -137,7 +137,7 @@ func (v *Values) Design() (template.Design, error) {
 	d := template.Design{
 		Configuration: texts.Render("service.crm", v), Afterwards: texts.Render("service.txt", v),
 		Attribute: v.Names().Attribute(), Volume: v.Volume(), SmallestDisk: smallestVolume, MayShareDisk: true,
-		Serving: v.Name + " answers at " + v.Address.String(),
+		SuccessMessage: v.Name + " answers at " + v.Address.String(),
 	}
 	unit := v.CheckedUnit()
 	isUncheckedByDefault := v.Check == template.AutoCheck && v.Checked() == template.NoCheck

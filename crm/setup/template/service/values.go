@@ -8,7 +8,16 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file defines the variables of crm template service. Each has a field in Values, and an entry that binds it.
+// This file defines the variables of crm template service: the NAME=VALUE settings with which a user puts systemd
+// units and their directories under the cluster. Each has a field in Values, and a [form.Variable] that binds it.
+//
+// A variable takes the first value that it finds:
+//
+//  1. the one on the command line, or else the one that was saved for the service
+//  2. what Infer concludes from other variables
+//  3. what Find detects on the machines; FoundBy is the origin that the user then sees
+//  4. the answer to a prompt, which offers the guess of Suggest, unless Asked is form.Never
+//  5. Default, or what Derive computes in its place. With form.Required, Default is only an example for the help.
 
 // Values holds the variables of one service. The Meaning of each entry below explains its field.
 type Values struct {
@@ -18,7 +27,7 @@ type Values struct {
 	Dirs    []string
 	Except  []string // patterns of paths that the units write, but that need not fail over
 	From    string   // the machine whose data the service keeps
-	Members []Member // the real units behind Units
+	Members []Member // the units that the cluster runs for Units
 
 	// Only with exports.
 	Clients       []string
@@ -39,6 +48,7 @@ const (
 	clientsVariable = "clients"
 )
 
+// Variables returns all variables, in the order in which they get their values.
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	f := finder{v, c}
 	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.ForNewMachine), v.serverVariables(f),
@@ -47,38 +57,40 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 
 var (
 	directories = form.Or("none", form.List("directories", form.Directory))
-	pattern     = form.Matching[string]("an absolute path or pattern", `^(/\.?[\w+@*?-][\w.+@*?-]*)+/?$`, "/var/lib/app")
-	nodeName    = form.Matching[string]("a node", `^\w[\w.-]*$`, "a")
-	client      = form.Matching[string]("a network, an address or a host name", `^[\w*@:][\w.*:/-]*$`, "192.0.2.0/24")
+	pattern     = form.Matching[string]("an absolute path or pattern",
+		`^(/\.?[\w+@*?-][\w.+@*?-]*)+/?$`, "/var/lib/app")
+	nodeName = form.Matching[string]("a node", `^\w[\w.-]*$`, "a")
+	client   = form.Matching[string]("a network, an address or a host name", `^[\w*@:][\w.*:/-]*$`, "192.0.2.0/24")
 )
 
-// subjectVariables returns the leading variables, which the inspection of the machines depends on.
+// subjectVariables returns the variables that say what the service is. They decide what is inspected on the machines.
 func (v *Values) subjectVariables(f finder) []form.Variable {
 	return []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
 		Meaning: "what the cluster calls the service",
-		Default: "app", Asked: form.Required, Leading: true,
+		Default: "app", Asked: form.Required, BeforeInspection: true,
 	}, {
 		Name: exportsVariable, Value: form.Bind(&v.Exports, directories),
 		Meaning: "the directories to serve by NFS",
-		Default: "none", Asked: form.Never, Leading: true, Update: form.Changeable,
+		Default: "none", Asked: form.Never, BeforeInspection: true, Update: form.Changeable,
 	}, {
 		Name: unitsVariable, Value: form.Bind(&v.Units, form.Or("none", form.List("units", form.Unit))),
 		Meaning: "the service's systemd units, in the order in which they start",
-		Default: "app", Asked: form.Required, Leading: true, Update: form.Changeable,
+		Default: "app", Asked: form.Required, BeforeInspection: true, Update: form.Changeable,
 		Find: f.noUnits, FoundBy: "default",
 	}, {
 		Name: dirsVariable, Value: form.Bind(&v.Dirs, directories),
 		Meaning: "the directories that fail over with the units",
-		Default: "/var/lib/app", Asked: form.Required, Leading: true, Update: form.Changeable,
+		Default: "/var/lib/app", Asked: form.Required, BeforeInspection: true, Update: form.Changeable,
 		Find: f.dirs, FoundBy: "detected: where such units keep their data and configuration", Suggest: f.writtenDirs,
 	}, {
 		Name: "except", Value: form.Bind(&v.Except, form.Or("none", form.List("paths or patterns", pattern))),
 		Meaning: "what the units write on each machine, and need not take along",
-		Default: "none", Asked: form.Never, Leading: true, Update: form.Changeable,
+		Default: "none", Asked: form.Never, BeforeInspection: true, Update: form.Changeable,
 	}}
 }
 
+// serverVariables returns the variables that say whose data is kept, and how clients are served.
 func (v *Values) serverVariables(f finder) []form.Variable {
 	withExports := form.Condition{Text: "exports", Holds: func() bool { return v.Exports != nil }}
 	return []form.Variable{{
@@ -134,7 +146,7 @@ func (v *Values) unitList() string {
 // Member is a unit that the cluster runs, after units= has been expanded.
 type Member struct {
 	Unit     string
-	Umbrella string // the unit in units= that stands for it, such as postgresql; may be empty
+	Umbrella string // the unit in units= that stands for it, as postgresql does for postgresql@17-main; may be empty
 }
 
 // String is UNIT, or UNIT/UMBRELLA.

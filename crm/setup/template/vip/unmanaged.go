@@ -53,9 +53,9 @@ func (v *Values) unmanagedDesign() (template.Design, error) {
 			*Values
 			Interval, Timeout string
 		}{v, interval, timeout}),
-		Serving:         "The server answers at " + v.Address.String(),
-		Caveat:          "The cluster only moves the address. It starts and stops no server, and copies no data.",
-		NeedsNewRelease: true,
+		SuccessMessage:         "The server answers at " + v.Address.String(),
+		Caveat:                 "The cluster only moves the address. It starts and stops no server, and copies no data.",
+		IsMisreadByOldReleases: true,
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()

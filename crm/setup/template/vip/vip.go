@@ -66,7 +66,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	name := []form.Variable{{
 		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
 		Meaning: "a name that tells this virtual IP from the cluster's other sites",
-		Default: "none", Asked: form.Never, Leading: true,
+		Default: "none", Asked: form.Never, BeforeInspection: true,
 	}}
 	f := finder{v, c}
 	withUnit := form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }}
@@ -154,11 +154,11 @@ func (v *Values) Design() (template.Design, error) {
 		return v.unmanagedDesign()
 	}
 	d := template.Design{
-		Configuration: v.configuration(""),
-		Serving:       v.Unit + " answers at " + v.Address.String(),
+		Configuration:  v.configuration(""),
+		SuccessMessage: v.Unit + " answers at " + v.Address.String(),
 		Caveat: "This template copies no data: whatever " + v.Unit +
 			" stores on one machine is missing on the other after a failover.",
-		NeedsNewRelease: len(v.Nodes.List()) != 2,
+		IsMisreadByOldReleases: len(v.Nodes.List()) != 2,
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
@@ -167,7 +167,7 @@ func (v *Values) Design() (template.Design, error) {
 		d.Disabled = []string{v.Unit}
 		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.IfChecked()
 	} else {
-		d.Assumed = texts.Render("assumed.crm", v)
+		d.ExistingResources = texts.Render("assumed.crm", v)
 	}
 	if v.Clone == "" && risk.IsDatabase(v.Unit) {
 		v.requireAcceptance(&d)
