@@ -17,14 +17,15 @@ import (
 
 // This file keeps secrets out of printed configurations and the command history, and restores masked values on commit.
 
-// mayContainSecret reports whether a typed line may contain a password or token. Such lines are not saved in the history.
+// mayContainSecret reports whether a typed line may contain a password or token.
+// Such lines are not saved in the history.
 func mayContainSecret(line string) bool {
 	words := strings.Fields(line)
 	for i, w := range words {
-		name, value, assigned := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
+		name, value, _ := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
 		// The value follows as a separate word in "param db set password x" and "secret set db password x".
-		afterSet := i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set"
-		hasValue := assigned && value != "" || afterSet
+		isAfterSet := slices.Contains(words[max(i-2, 0):i], "set")
+		hasValue := value != "" || isAfterSet
 		if hasValue && redact.Named(name) { // the name is that of a secret, such as "password"
 			return true
 		}
@@ -37,8 +38,8 @@ func mayContainSecret(line string) bool {
 	return redact.Text(line) != line
 }
 
-// secrets returns the values to mask when d is printed. The cluster's operation history, or else the agents' metadata, says which
-// parameters are private. Without either, secrets are recognized by their parameter names.
+// secrets returns the values to mask when d is printed. The cluster's operation history, or else the agents' metadata,
+// says which parameters are private. Without either, secrets are recognized by their parameter names.
 func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	var current *cib.Element
 	if sh.edit != nil {
@@ -58,67 +59,80 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 // unmaskSecrets replaces each masked value in edited, as printed by "configure show", with the real value from before.
 // It returns an error if the real value is missing or ambiguous.
 func unmaskSecrets(before, edited *cib.Element) (*cib.Element, error) {
-	originals := map[string][]string{}
-	mapNVPairs(before, "", func(key, condition string, nv *cib.Element) *cib.Element {
-		originals[key] = append(originals[key], nv.Get("value"))
-		originals[key+condition] = append(originals[key+condition], nv.Get("value"))
+	originals := map[valueKey][]string{}
+	mapValues(before, "", func(key valueKey, nv *cib.Element) *cib.Element {
+		for _, k := range key.lookupOrder() {
+			originals[k] = append(originals[k], nv.Get("value"))
+		}
 		return nv
 	})
 	unresolved := ""
-	edited = mapNVPairs(edited, "", func(key, condition string, nv *cib.Element) *cib.Element {
+	edited = mapValues(edited, "", func(key valueKey, nv *cib.Element) *cib.Element {
 		if nv.Get("value") != redact.Masked {
 			return nv
 		}
-		// Prefer the value from the set with the same rule. If the user has edited the rule, take it from any set.
-		for _, values := range [][]string{originals[key+condition], originals[key]} {
-			if distinct := slices.Compact(slices.Clone(values)); len(distinct) == 1 {
+		for _, k := range key.lookupOrder() {
+			if distinct := slices.Compact(slices.Clone(originals[k])); len(distinct) == 1 {
 				return nv.With("value", distinct[0])
 			}
 		}
-		unresolved = strings.TrimPrefix(key, "/")
+		unresolved = strings.TrimPrefix(key.path, "/")
 		return nv
 	})
 	if unresolved != "" {
-		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; enter the real value, or use a file written by crm configure save", unresolved)
+		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; "+
+			"enter the real value, or use a file written by crm configure save", unresolved)
 	}
 	return edited, nil
 }
 
-// mapNVPairs replaces every <nvpair> and alert <recipient> below e with the result of f. f receives a key that identifies the
-// value before and after an edit, which element IDs cannot do, because an edit may regenerate them. The key consists of the
-// object, the operation if any, and the name, as in "db password". f also receives the [conditionOf] the value's set.
-func mapNVPairs(e *cib.Element, key string, f func(key, condition string, nv *cib.Element) *cib.Element) *cib.Element {
+// valueKey identifies a value before and after an edit.
+// Element IDs cannot do that, because an edit may regenerate them.
+type valueKey struct {
+	// path has the object, the operation if any, and the name: "db password", or "db monitor 10s password".
+	path string
+	// condition is the [conditionOf] the value's set. In a lookup, "" stands for any set.
+	condition string
+}
+
+// lookupOrder prefers the value from the set with the same rule. If the user has edited the rule, any set will do.
+func (k valueKey) lookupOrder() []valueKey { return []valueKey{k, {path: k.path}} }
+
+// mapValues replaces every <nvpair> and alert <recipient> below e with the result of replace.
+func mapValues(e *cib.Element, parentPath string, replace func(valueKey, *cib.Element) *cib.Element) *cib.Element {
+	path := e.ID()
 	switch e.Name() {
-	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration": // these add nothing to the key
-	case "recipient":
-		e = f(e.ID()+key, "", e)
-		key = e.ID()
+	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration": // mere containers
+		path = parentPath
 	case "op":
-		key += " " + e.Get("name") + " " + e.Get("interval")
-	default:
-		key = e.ID()
+		path = parentPath + " " + e.Get("name") + " " + e.Get("interval")
 	}
-	for i, c := range e.Children() {
-		if c.Name() == "nvpair" {
-			e = e.ReplaceChild(i, f(key+" "+c.Get("name"), conditionOf(e), c))
-			continue
+	for i, child := range e.Children() {
+		switch child.Name() {
+		case "nvpair":
+			child = replace(valueKey{path + " " + child.Get("name"), conditionOf(e)}, child)
+		case "recipient":
+			// Recipients' IDs are numbered by position,
+			// so an ID means the same recipient only if the count is unchanged.
+			count := len(slices.Collect(e.Each("recipient")))
+			child = replace(valueKey{path: fmt.Sprintf("%s of %d", child.ID(), count)}, child)
+			child = mapValues(child, "", replace)
+		default:
+			child = mapValues(child, path, replace)
 		}
-		childKey := key
-		if c.Name() == "recipient" {
-			// Recipients' IDs are numbered by position, so an ID means the same recipient only if the count is unchanged.
-			childKey = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
-		}
-		e = e.ReplaceChild(i, mapNVPairs(c, childKey, f))
+		e = e.ReplaceChild(i, child)
 	}
 	return e
 }
 
-// conditionOf returns a key made of a set's score and rules. It distinguishes sets that hold values for different nodes.
+// conditionOf returns a key made of a set's score and rules.
+// It distinguishes sets that hold values for different nodes.
 func conditionOf(set *cib.Element) string {
 	condition := " " + set.Name() + set.Get("score")
 	for rule := range set.Each("rule") {
 		for e := range cib.All(rule) {
-			condition += fmt.Sprintf(" %q", []string{e.Get("id-ref"), e.Get("attribute"), e.Get("operation"), e.Get("value")})
+			expression := []string{e.Get("id-ref"), e.Get("attribute"), e.Get("operation"), e.Get("value")}
+			condition += fmt.Sprintf(" %q", expression)
 		}
 	}
 	return condition

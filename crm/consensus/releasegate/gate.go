@@ -1,4 +1,8 @@
-// Package releasegate keeps the daemons of releases that are too old out of the cluster. DESIGN.md has the rules.
+// Package releasegate keeps the daemons of releases that are too old out of the cluster.
+//
+// A [Gate] wraps the network between the nodes. At the first traffic from or to a daemon, it asks that daemon for its
+// release, and then admits or refuses it. A daemon that does not answer in time is admitted, so that a slow node is
+// never cut off by the gate. A refused one is asked again and again, until it has been upgraded. See DESIGN.md.
 package releasegate
 
 import (
@@ -21,7 +25,7 @@ const (
 // Ask returns the release that a node runs. It must end when ctx does.
 type Ask func(ctx context.Context, node string) (version string, err error)
 
-// Gate is a Fabric that passes only what comes from, or goes to, a node of a release that is new enough.
+// Gate is a [transport.Fabric] that passes only what comes from, or goes to, a node of a release that is new enough.
 type Gate struct {
 	transport.Fabric
 	self   string
@@ -44,12 +48,12 @@ const (
 
 // peer is what the gate knows about another node's daemon.
 type peer struct {
-	state   state
-	run     uint64        // the process that the state is about; 0 if nothing has come from the node yet
-	giveUp  time.Time     // when the node passes although it has not answered
-	decided chan struct{} // closed when the state is no longer beingAsked
-	refusal error         // why the state is refused
-	answers bool          // the refused daemon has answered the latest question
+	state         state
+	process       uint64        // the daemon's process that this is about; 0 until something has come from it
+	admitAnywayAt time.Time     // when the node passes although it has not answered
+	decided       chan struct{} // closed when the state is no longer beingAsked
+	refusal       error         // why the state is refused
+	isAnswering   bool          // the refused daemon has answered the latest question
 }
 
 // New puts a gate around the fabric of the node self. Closing the gate closes the fabric too.
@@ -71,38 +75,39 @@ func (g *Gate) Refusals() map[string]error {
 	defer g.mu.Unlock()
 	all := map[string]error{}
 	for node, p := range g.peers {
-		if p.state == refused && p.answers {
+		if p.state == refused && p.isAnswering {
 			all[node] = p.refusal
 		}
 	}
 	return all
 }
 
-// lookUp returns what is known about a node's daemon, and has it asked if it is new. run is 0 for outgoing traffic.
-func (g *Gate) lookUp(node string, run uint64) peer {
+// lookUp returns what is known about a node's daemon, and has it asked if it is new. process is 0 for outgoing traffic.
+func (g *Gate) lookUp(node string, process uint64) peer {
 	if node == "" || node == g.self { // a sender without a name is no member; the receiver deals with it
 		return peer{state: admitted}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.peers[node]
-	isNewProcess := p != nil && run != 0 && run != p.run
+	isNewProcess := p != nil && process != 0 && process != p.process
 	switch {
-	case p == nil && g.Peer(node).Links == nil: // a machine that wants to join cannot be asked yet; it names its release itself
+	case p == nil && g.Peer(node).Links == nil:
+		// A machine that wants to join cannot be asked yet. Its request names its release.
 		return peer{state: admitted}
-	case p == nil, isNewProcess && p.state == admitted:
-		p = &peer{run: run, giveUp: time.Now().Add(answerTimeout), decided: make(chan struct{})}
+	case p == nil, isNewProcess && p.state == admitted: // after a restart, it may run another release
+		p = &peer{process: process, admitAnywayAt: time.Now().Add(answerTimeout), decided: make(chan struct{})}
 		g.peers[node] = p
-		go g.examine(node, p)
+		go g.askUntilAdmitted(node, p)
 	case isNewProcess: // the node has started since it was first asked, so it gets the whole time to answer
-		p.run, p.giveUp = run, time.Now().Add(answerTimeout)
+		p.process, p.admitAnywayAt = process, time.Now().Add(answerTimeout)
 	}
 	return *p
 }
 
 // await waits for the decision about a node's daemon, and returns an error unless it is admitted.
-func (g *Gate) await(ctx context.Context, node string, run uint64) error {
-	p := g.lookUp(node, run)
+func (g *Gate) await(ctx context.Context, node string, process uint64) error {
+	p := g.lookUp(node, process)
 	for p.state == beingAsked {
 		select {
 		case <-p.decided:
@@ -114,8 +119,8 @@ func (g *Gate) await(ctx context.Context, node string, run uint64) error {
 	return p.refusal
 }
 
-// examine asks a node until it is admitted.
-func (g *Gate) examine(node string, p *peer) {
+// askUntilAdmitted asks a node until it is admitted.
+func (g *Gate) askUntilAdmitted(node string, p *peer) {
 	for {
 		ctx, cancel := context.WithTimeout(g.ctx, answerTimeout)
 		version, err := g.ask(ctx, node)
@@ -138,18 +143,20 @@ func (g *Gate) decide(node string, p *peer, version string, answered bool) state
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	before := p.state
-	p.answers = answered
-	switch {
+	p.isAnswering = answered
+	isOutOfTime := before == beingAsked && !time.Now().Before(p.admitAnywayAt)
+	switch { // without an answer, a refusal stays
 	case answered && release.IsTooOld(version):
 		p.state, p.refusal = refused, release.CheckPeer(node, version)
-	case answered, before == beingAsked && !time.Now().Before(p.giveUp):
+	case answered, isOutOfTime:
 		p.state, p.refusal = admitted, nil
 	}
 	if before == beingAsked && p.state != beingAsked {
 		close(p.decided)
 	}
 	if before != refused && p.state == refused {
-		go g.log.Error("a node is refused", "peer", node, "reason", p.refusal.Error()) // a log may block, and beats need the lock
+		// The log may block, and heartbeats need g.mu.
+		go g.log.Error("a node is refused", "peer", node, "reason", p.refusal.Error())
 	}
 	return p.state
 }

@@ -30,7 +30,7 @@ func (g *Gate) Serve(ch transport.Channel, take func([]transport.Datagram)) {
 
 // Dial implements transport.Fabric. The stream is opened first, so that a node that is off fails as quickly as without the gate.
 func (g *Gate) Dial(ctx context.Context, node string, p transport.Proto) (net.Conn, error) {
-	if known := g.lookUp(node, 0); known.state == refused && known.answers {
+	if known := g.lookUp(node, 0); known.state == refused && known.isAnswering {
 		return nil, known.refusal
 	}
 	c, err := g.Fabric.Dial(ctx, node, p)

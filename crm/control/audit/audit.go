@@ -30,7 +30,7 @@ type Objection struct {
 
 // Check returns the objections to a graph, in its order; none for a safe one.
 func Check(s *status.Status, g *transition.Graph) (objections []Objection) {
-	a := read(s, g)
+	a := newAuditor(s, g)
 	for _, op := range a.operations {
 		why := a.objection(op)
 		unforeseen := why == "" && op.is(resources.ActionPromote)
@@ -57,7 +57,7 @@ func (a *auditor) objection(op operation) string {
 	case !op.rsc.Managed:
 		return "it is not managed"
 	case op.is(transition.TaskDelete):
-		if op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
+		if op.rsc.ActiveOn(op.node) && !a.endsBefore(op, op.rsc, op.node, resources.ActionStop) {
 			return "the resource may still be active there"
 		}
 	case op.is(resources.ActionStart, resources.ActionMigrateTo, resources.ActionMigrateFrom):
@@ -70,7 +70,7 @@ func (a *auditor) objection(op operation) string {
 
 // startObjection objects to a start or a migration if too many copies may be active, or a probe is not awaited.
 func (a *auditor) startObjection(op operation) string {
-	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
+	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.endsBefore(op, op.rsc, op.node, resources.ActionStop) {
 		return "" // it repeats a start that is under way
 	}
 	copies, limit := []*status.Resource{op.rsc}, 1
@@ -81,7 +81,7 @@ func (a *auditor) startObjection(op operation) string {
 	for _, c := range copies {
 		for _, n := range c.Active {
 			handedOver := c == op.rsc && a.s.NameOf(n) == op.Meta("migrate_source")
-			if n != op.node && !handedOver && !a.ended(op, c, n, resources.ActionStop) {
+			if n != op.node && !handedOver && !a.endsBefore(op, c, n, resources.ActionStop) {
 				holders = append(holders, a.s.NameOf(n))
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"systole/resources"
 )
 
-// This file indexes a transition graph for the safety rules in audit.go, and answers which action waits for which.
+// This file indexes a transition graph (the actions that the scheduler has planned, and their order) for the safety
+// rules in audit.go. It answers their main question: is a resource sure to have stopped before an operation begins?
 
 // operation is an action that a node carries out for a resource.
 type operation struct {
@@ -33,19 +34,26 @@ type auditor struct {
 	promoted map[string][]activity.Instance
 }
 
-func read(s *status.Status, g *transition.Graph) *auditor {
-	a := &auditor{s: s, inputs: map[transition.ActionID][]transition.ActionID{}, operationsOf: map[status.ResID][]operation{}, fencings: map[string]transition.ActionID{}}
-	for _, synapse := range g.Synapses {
-		x := synapse.Action
-		a.inputs[x.ID] = synapse.Inputs
-		if x.Fences() {
-			a.fencings[x.Node] = x.ID
+func newAuditor(s *status.Status, g *transition.Graph) *auditor {
+	a := &auditor{
+		s:            s,
+		inputs:       map[transition.ActionID][]transition.ActionID{},
+		operationsOf: map[status.ResID][]operation{},
+		fencings:     map[string]transition.ActionID{},
+	}
+	for _, synapse := range g.Synapses { // a synapse is an action with the actions that it waits for
+		action := synapse.Action
+		a.inputs[action.ID] = synapse.Inputs
+		if action.Fences() {
+			a.fencings[action.Node] = action.ID
 		}
-		name, _, _, _ := transition.SplitOpKey(x.UniqueKey())
-		rsc, known := s.Resource(name)
-		if node, there := s.Node(x.Node); x.Kind == transition.KindResource && known && there {
-			op := operation{x, rsc, node.Index}
-			a.operations, a.operationsOf[rsc.Index] = append(a.operations, op), append(a.operationsOf[rsc.Index], op)
+		name, _, _, _ := transition.SplitOpKey(action.UniqueKey())
+		rsc, isKnownResource := s.Resource(name)
+		node, isKnownNode := s.Node(action.Node)
+		if action.Kind == transition.KindResource && isKnownResource && isKnownNode {
+			op := operation{action, rsc, node.Index}
+			a.operations = append(a.operations, op)
+			a.operationsOf[rsc.Index] = append(a.operationsOf[rsc.Index], op)
 		}
 	}
 	return a
@@ -63,21 +71,27 @@ func (a *auditor) copies(r *status.Resource) (all []*status.Resource) {
 	return all
 }
 
-// ended reports whether resource r is sure to have ended on node n when the operation by begins: by waits for one of the tasks
-// there (a stop or demote), or for the node's fencing. A resource that needs no fencing counts as ended as soon as its node is
-// lost, unless the cluster still waits for other proof that the node has stopped (Unproven).
-func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks ...resources.Action) bool {
+// endsBefore reports whether resource r is sure to have ended on node n before the operation next begins. tasks are
+// the operations that count as an end, such as a stop or a demote.
+func (a *auditor) endsBefore(next operation, r *status.Resource, n status.NodeID, tasks ...resources.Action) bool {
 	node := &a.s.Nodes[n]
-	fencing, planned := a.fencings[node.Name]
-	lost := (node.Unclean || !node.Online) && !node.Unproven
-	endsWithNode := !r.NeedsFencing && (planned || lost)
-	if endsWithNode || planned && a.waitsFor(by, fencing) {
+	fencing, isFencingPlanned := a.fencings[node.Name]
+	// An Unproven node does not count as lost: the cluster still waits for proof that it has stopped.
+	isLost := (node.Unclean || !node.Online) && !node.Unproven
+	// A resource that needs no fencing counts as ended as soon as its node is given up.
+	if endsWithNode := !r.NeedsFencing && (isFencingPlanned || isLost); endsWithNode {
 		return true
 	}
-	return slices.ContainsFunc(a.operationsOf[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.waitsFor(by, op.ID) })
+	if isFencedFirst := isFencingPlanned && a.waitsFor(next, fencing); isFencedFirst {
+		return true
+	}
+	return slices.ContainsFunc(a.operationsOf[r.Index], func(op operation) bool {
+		return op.node == n && op.is(tasks...) && a.waitsFor(next, op.ID)
+	})
 }
 
-// waitsFor reports whether an operation waits for an action, directly or not. It searches breadth first, as most are near.
+// waitsFor reports whether an operation waits for an action, directly or not.
+// It searches breadth first, as most are near.
 func (a *auditor) waitsFor(op operation, first transition.ActionID) bool {
 	seen := map[transition.ActionID]bool{}
 	for queue := []transition.ActionID{op.ID}; len(queue) > 0; queue = queue[1:] {
@@ -87,7 +101,8 @@ func (a *auditor) waitsFor(op operation, first transition.ActionID) bool {
 		}
 		for _, id := range inputs {
 			if !seen[id] {
-				seen[id], queue = true, append(queue, id)
+				seen[id] = true
+				queue = append(queue, id)
 			}
 		}
 	}

@@ -22,7 +22,7 @@ type UncertainInstance struct {
 
 // UncertainInstances lists the uncertain instances of all promotions in a graph.
 func UncertainInstances(s *status.Status, g *transition.Graph) (all []UncertainInstance) {
-	a := read(s, g)
+	a := newAuditor(s, g)
 	for _, op := range a.operations {
 		if op.is(resources.ActionPromote) && !a.promotedAlready(op) {
 			all = append(all, a.uncertainInstances(op)...)
@@ -43,7 +43,7 @@ func (a *auditor) promotionObjection(op operation, uncertain []UncertainInstance
 	var holders []string
 	for _, c := range a.copies(op.rsc) {
 		for _, n := range c.Active {
-			if c.Role == status.RolePromoted && !a.ended(op, c, n, resources.ActionDemote, resources.ActionStop) {
+			if c.Role == status.RolePromoted && !a.endsBefore(op, c, n, resources.ActionDemote, resources.ActionStop) {
 				holders = append(holders, c.ID+" on "+a.s.NameOf(n))
 			}
 		}
@@ -61,14 +61,14 @@ func (a *auditor) promotionObjection(op operation, uncertain []UncertainInstance
 
 func (a *auditor) promotedAlready(op operation) bool {
 	promoted := op.rsc.Role == status.RolePromoted && op.rsc.ActiveOn(op.node)
-	return promoted && !a.ended(op, op.rsc, op.node, resources.ActionDemote, resources.ActionStop)
+	return promoted && !a.endsBefore(op, op.rsc, op.node, resources.ActionDemote, resources.ActionStop)
 }
 
 func (a *auditor) uncertainInstances(promotion operation) (all []UncertainInstance) {
 	awaited := func(id transition.ActionID) bool { return a.waitsFor(promotion, id) }
 	for _, other := range a.mayBePromoted(promotion.rsc.BaseID) {
 		copies := a.candidatesFor(other)
-		if a.counted(copies, other.Node.Index) || a.ended(promotion, other.Resource, other.Node.Index) {
+		if a.counted(copies, other.Node.Index) || a.endsBefore(promotion, other.Resource, other.Node.Index) {
 			continue
 		}
 		if resolvers := a.resolvers(copies, other.Node); !slices.ContainsFunc(resolvers, awaited) {

@@ -14,17 +14,18 @@ import (
 
 // Check is a resource of the agent [resources.CheckAgent]. Get all of them from [Checks].
 type Check struct {
-	// Resource is one of its instances.
+	// Resource is one of its instances; a check usually runs as a clone, on every node.
 	Resource  *status.Resource
 	Attribute string // the node attribute that holds the result
 	// Primary is true if the check is meant to pass on only one node, such as the one with the primary database.
 	Primary bool
-	// Placed are the primitives that a location rule bans from the nodes where the check fails. There is at least one.
-	Placed []string
-	// Followers are the IDs of the top-level resources that contain the Placed primitives, or must run on the same node.
+	// Constrained are the primitives that may run only where the check passes. There is at least one.
+	Constrained []string
+	// Followers are the IDs of the top-level resources that contain the Constrained primitives,
+	// or must run on the same node.
 	Followers []string
 
-	s *status.Status
+	cluster *status.Status
 }
 
 // Checks returns the checks on which the placement of some resource depends, in the order of the configuration.
@@ -36,10 +37,10 @@ func Checks(s *status.Status) (all []Check) {
 			continue
 		}
 		params := s.Evaluator().Params(r.Index, status.NoNode)
-		c := Check{Resource: r, Attribute: params[resources.CheckAttributeParam], s: s}
+		c := Check{Resource: r, Attribute: params[resources.CheckAttributeParam], cluster: s}
 		c.Primary = effective.TruthOr(params[resources.CheckPrimaryParam], false)
-		if c.Placed = placedBy(s, c.Attribute); c.Placed != nil {
-			c.Followers = partsBeside(s, c.Placed)
+		if c.Constrained = constrainedBy(s, c.Attribute); c.Constrained != nil {
+			c.Followers = colocatedTopLevel(s, c.Constrained)
 			all = append(all, c)
 		}
 	}
@@ -50,8 +51,9 @@ func isCheck(r *status.Resource) bool {
 	return r.Config != nil && !r.Orphan && r.Config.Provider == "systole" && r.Config.Type == resources.CheckAgent
 }
 
-// placedBy finds the primitives that have more bans where a check fails than where it passes.
-func placedBy(s *status.Status, attribute string) (ids []string) {
+// constrainedBy returns the primitives whose location rules follow a check's node attribute. It finds them by
+// evaluating the rules twice: such a primitive has more bans on a node where the check fails than where it passes.
+func constrainedBy(s *status.Status, attribute string) (ids []string) {
 	view := effective.Of(s.Config, s.Now)
 	bans := func(r effective.Resource, state resources.Standing) int {
 		return len(view.Bans(r, []effective.Attributes{{attribute: string(state)}}))
@@ -64,20 +66,20 @@ func placedBy(s *status.Status, attribute string) (ids []string) {
 	return ids
 }
 
-// partsBeside returns the top-level resources of each service that contains one of the primitives. It leaves out plain clones,
-// which do not move, unless they contain such a primitive.
-func partsBeside(s *status.Status, primitives []string) (ids []string) {
-	hasOne := func(p Part) bool {
+// colocatedTopLevel returns the top-level resources that move together with one of the primitives: all [Part]s of
+// its service. It leaves out plain clones, which do not move, unless they contain such a primitive.
+func colocatedTopLevel(s *status.Status, primitives []string) (ids []string) {
+	containsOne := func(p Part) bool {
 		return slices.ContainsFunc(p.Primitives, func(r *status.Resource) bool {
 			return slices.Contains(primitives, r.BaseID)
 		})
 	}
-	for _, v := range Read(s) {
-		if !slices.ContainsFunc(v.Parts, hasOne) {
+	for _, service := range Read(s) {
+		if !slices.ContainsFunc(service.Parts, containsOne) {
 			continue
 		}
-		for _, p := range v.Parts {
-			if p.Clone == nil || p.Promotable || hasOne(p) {
+		for _, p := range service.Parts {
+			if moves := p.Clone == nil || p.Promotable; moves || containsOne(p) {
 				ids = append(ids, p.ID)
 			}
 		}
@@ -87,8 +89,8 @@ func partsBeside(s *status.Status, primitives []string) (ids []string) {
 
 // Nodes returns the names of the online nodes on which the check is in one of the given states.
 func (c Check) Nodes(states ...resources.Standing) (nodes []string) {
-	for _, id := range c.s.NodesByName {
-		n := &c.s.Nodes[id]
+	for _, id := range c.cluster.NodesByName {
+		n := &c.cluster.Nodes[id]
 		if n.Online && !n.Unclean && slices.Contains(states, resources.Standing(n.Attributes[c.Attribute])) {
 			nodes = append(nodes, n.Name)
 		}

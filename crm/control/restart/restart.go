@@ -1,8 +1,8 @@
 // Package restart has the marks by which "crm resource restart" stops a resource for a moment.
 //
-// A mark is an element of its own in the configuration, with an ID by which anybody can tell it from a stop that is meant to last.
-// Deleting it is all that a restart has to undo. So every daemon finishes a restart once the cluster is idle
-// (crm/service/restarter), whatever has become of the command, or of the node on which it ran.
+// A mark is an element of its own in the configuration, with an ID by which anybody can tell it from a stop that is
+// meant to last. Deleting it is all that a restart has to undo. So every daemon finishes a restart once the cluster is
+// idle (crm/service/restarter), whatever has become of the command, or of the node on which it ran.
 package restart
 
 import (
@@ -26,13 +26,15 @@ func WithStop(resource *cib.Element) *cib.Element {
 	}
 	set := cib.New("meta_attributes", "id", id+setSuffix)
 	if at := resource.IndexFunc(func(e *cib.Element) bool { return e.ID() == set.ID() }); at >= 0 {
-		set, resource = resource.Children()[at], resource.RemoveChild(at) // somebody has added to it during an earlier restart
+		// The set has stayed, because somebody added to it during an earlier restart. It moves to the end.
+		set, resource = resource.Children()[at], resource.RemoveChild(at)
 	}
 	set = set.Append(cib.New("nvpair", "id", id, "name", "target-role", "value", "Stopped"))
 	mayOutrank := func(e *cib.Element) bool {
 		return e.Name() == "meta_attributes" && (e.Get("score") != "" || e.Get("id-ref") != "")
 	}
-	if slices.ContainsFunc(resource.Children(), mayOutrank) { // not always, because an ACL for target-role does not cover a score
+	// The score is set only if it is needed, because an ACL that allows target-role does not allow a score.
+	if slices.ContainsFunc(resource.Children(), mayOutrank) {
 		set = set.With("score", "INFINITY")
 	}
 	return resource.Append(set) // of sets with the same score, the last one wins
@@ -65,7 +67,8 @@ func Without(e *cib.Element, ids []string) *cib.Element {
 	}
 	for i, child := range slices.Backward(e.Children()) {
 		changed := Without(child, ids)
-		isEmptiedSet := changed != child && len(changed.Children()) == 0 && strings.HasSuffix(child.ID(), markSuffix+setSuffix)
+		isSetOfMark := strings.HasSuffix(child.ID(), markSuffix+setSuffix)
+		isEmptiedSet := isSetOfMark && changed != child && len(changed.Children()) == 0
 		switch {
 		case isEmptiedSet, IsMark(child) && slices.Contains(ids, child.ID()):
 			e = e.RemoveChild(i)

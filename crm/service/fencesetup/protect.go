@@ -10,19 +10,23 @@ import (
 	"systole/crm/service/previous"
 )
 
-// This file gives a DRBD resource a shared secret, and the checksum with which its disks are compared. DRBD disconnects for good
-// if the sides disagree on either when they meet, so all sides are changed together. The secret must never reach a message.
+// This file gives a DRBD resource a shared secret, and the checksum with which its disks are compared. DRBD disconnects
+// for good if the sides disagree on either when they meet, so all sides are changed together. The secret must never
+// reach a message.
 
-// protectedSide is a side with the file that defines the resource.
+// protectedSide is one node's side of the mirror, with the edit of the file that defines the resource there.
 type protectedSide struct {
 	side
 	node string
 	edit Edit
 }
 
-// Protect adds the missing options to a mirror's resource file on each of the nodes that has one, makes the file private, and
-// applies its network options to the running mirror, which stays connected. It returns those nodes, and can be repeated.
-func Protect(ctx context.Context, machines Machines, nodes []string, params map[string]string) (protected []string, _ error) {
+// Protect adds the missing options to a mirror's resource file on each of the nodes that has one, makes the file
+// private, and applies its network options to the running mirror, which stays connected. It returns those nodes, and
+// can be repeated.
+func Protect(
+	ctx context.Context, machines Machines, nodes []string, params map[string]string,
+) (protected []string, _ error) {
 	name, conf := mirrorOf(params)
 	sides, err := readSides(ctx, machines, nodes, conf, name)
 	if err != nil {
@@ -38,9 +42,9 @@ func Protect(ctx context.Context, machines Machines, nodes []string, params map[
 			return nil, err
 		}
 	}
-	for _, s := range sides {
+	for _, s := range sides { // all files become private before the secret is written to any
 		if _, err := machines.Run(ctx, s.node, Script{"mirror-hide", []string{conf, name}}); err != nil {
-			if strings.Contains(err.Error(), "has no step") {
+			if strings.Contains(err.Error(), "has no step") { // that is how an older release answers
 				err = fmt.Errorf("%s %w", s.node, previous.ErrUnknownRequest)
 			}
 			return nil, err
@@ -49,7 +53,10 @@ func Protect(ctx context.Context, machines Machines, nodes []string, params map[
 	var steps []Step
 	for _, s := range sides {
 		apply := Script{"mirror-protect", []string{conf, name}}
-		steps = append(steps, Step{Node: s.node, What: "protect " + s.edit.Path, Files: []Edit{s.edit}, Do: apply, Undo: apply})
+		steps = append(steps, Step{
+			Node: s.node, What: "protect " + s.edit.Path, Files: []Edit{s.edit},
+			Do: apply, Undo: apply, // it applies whatever the file says, so it also undoes, once the old file is back
+		})
 		protected = append(protected, s.node)
 	}
 	run := &applyRun{Plan: &Plan{Request: Request{Machines: machines, Person: nobody{}}}}
@@ -64,7 +71,10 @@ type nobody struct{ Person }
 
 func (nobody) Print(string) {}
 
-func readSides(ctx context.Context, machines Machines, nodes []string, conf, name string) (sides []protectedSide, _ error) {
+// readSides returns the sides of those nodes that have the DRBD resource name. conf is the path of drbd.conf.
+func readSides(
+	ctx context.Context, machines Machines, nodes []string, conf, name string,
+) (sides []protectedSide, _ error) {
 	for _, node := range nodes {
 		output, err := machines.Run(ctx, node, Script{"mirror-show", []string{conf, name}})
 		if err != nil {
@@ -97,7 +107,8 @@ func addToAll(sides []protectedSide, name string, o option) (err error) {
 			continue
 		}
 		if sides[i].edit.After, err = o.setIn(s.edit.After, name); err != nil {
-			return fmt.Errorf("%s on %s does not define the resource %s", s.edit.Path, s.node, name) // err quotes the value
+			// err is left out, because it quotes the value, which may be the secret.
+			return fmt.Errorf("%s on %s does not define the resource %s", s.edit.Path, s.node, name)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 // findFailedServerChecks must run before findOutages, because it gives the better reason why an address is down.
 func (c *finder) findFailedServerChecks() {
 	for _, check := range c.serverChecks {
-		if !slices.ContainsFunc(c.primitive(check.Placed[0]).instances, c.shouldRun) {
+		if !slices.ContainsFunc(c.primitive(check.Constrained[0]).instances, c.shouldRun) {
 			continue
 		}
 		if check.Primary {
@@ -35,12 +35,12 @@ func (c *finder) isServerCheck(v *primitive) bool {
 // judgePrimaryCheck reports a check that should pass on exactly one node, the primary, but passes on several or on none.
 func (c *finder) judgePrimaryCheck(check catalog.Check) {
 	passing, failing := check.Nodes(resources.Passing), check.Nodes(resources.Failing)
-	name := check.Placed[0] // the address that follows the check
+	name := check.Constrained[0] // the address that follows the check
 	switch {
 	case len(passing) > 1:
 		c.add(problem.Problem{
 			Kind: problem.Primaries, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Resources: slices.Clone(check.Placed), Nodes: passing,
+			Resources: slices.Clone(check.Constrained), Nodes: passing,
 			Summary: c.index.Title(name) + " follows a primary, but its check passes on " + listNames(passing),
 			Cause:   "The address stays where it is for as long as the check passes there",
 			Remedy:  "Make sure that only one server is the primary, and that the check fails on the others.",
@@ -52,7 +52,7 @@ func (c *finder) judgePrimaryCheck(check catalog.Check) {
 		}
 		c.add(problem.Problem{
 			Kind: problem.NoPrimary, Subject: name, Severity: problem.Critical, Handling: handling,
-			Resources: slices.Clone(check.Placed), Nodes: failing,
+			Resources: slices.Clone(check.Constrained), Nodes: failing,
 			Summary: c.index.Title(name) + " has no primary to follow: its check passes on no node",
 			Cause: sentences("The check fails on "+listNames(failing), c.uncheckedPrimary(),
 				"The cluster does not choose the primary"),
@@ -77,11 +77,11 @@ func (c *finder) judgeOrdinaryCheck(check catalog.Check) {
 	if faulty == nil {
 		return
 	}
-	name := check.Placed[0]
+	name := check.Constrained[0]
 	_, answers, _ := c.monitorWarnings(c.primitive(check.Resource.BaseID), func(command.Operation) bool { return true })
 	p := problem.Problem{
 		Kind: problem.NotReady, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Resources: slices.Clone(check.Placed), Nodes: faulty, ActOn: soleName(faulty), Cause: sentences(answers...),
+		Resources: slices.Clone(check.Constrained), Nodes: faulty, ActOn: soleName(faulty), Cause: sentences(answers...),
 		Summary: "The server behind " + c.index.Title(name) + " fails its check on " + listNames(faulty),
 		Remedy:  "Repair or start the server there; the cluster only checks it.",
 	}

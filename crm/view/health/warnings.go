@@ -11,10 +11,14 @@ import (
 	"systole/resources"
 )
 
-// This file reports the warnings of monitors whose impact is not plain "degraded": a server that is busy or returns
-// only errors, one that a node cannot reach, and mere advisories such as a disk that fills.
+// This file turns the warnings of monitors into the problems that "crm health" lists. A warning is no failure, so the
+// cluster restarts nothing for it. The file covers a server that returns only errors, an advisory such as a disk that
+// fills, a busy server, and one that a node cannot reach. Plain "degraded" warnings are in degraded.go.
+//
+// In a problem's Remedy, [finder.add] replaces %s with the problem's Command.
 
-// withImpact returns a filter for [finder.monitorWarnings] that matches results with one of these impacts, except busy ones.
+// withImpact returns a filter for [finder.monitorWarnings] that matches results with one of these impacts,
+// except busy ones.
 func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
 }
@@ -23,10 +27,11 @@ func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 // promoted instance has clients.
 func (c *finder) servesNobody(prim *primitive) bool {
 	nodes, _, _ := c.monitorWarnings(prim, withImpact(resources.ImpactOutage))
-	return nodes != nil && !slices.ContainsFunc(prim.instances, func(r *status.Resource) bool {
+	stillServes := func(r *status.Resource) bool {
 		hasClients := c.isServing(r) && (!c.isPromotable(prim) || r.Role == status.RolePromoted)
 		return hasClients && !slices.Contains(nodes, c.s.NameOf(r.Active[0]))
-	})
+	}
+	return nodes != nil && !slices.ContainsFunc(prim.instances, stillServes)
 }
 
 // findServingErrors reports the resources that run, but give every client an error.
@@ -36,10 +41,14 @@ func (c *finder) findServingErrors() {
 			continue
 		}
 		nodes, reasons, _ := c.monitorWarnings(prim, withImpact(resources.ImpactOutage))
-		p := problem.Problem{Kind: problem.Down, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{prim.name},
-			Summary: c.titleOf(prim) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
-			ActOn: soleName(nodes), Command: "crm history events --resource " + prim.name,
-			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + listNames(nodes) + "; %s shows when it began."}
+		p := problem.Problem{
+			Kind: problem.Down, Subject: prim.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Nodes: nodes, ActOn: soleName(nodes),
+			Summary: c.titleOf(prim) + " is down for every visitor", Cause: sentences(reasons...),
+			Command: "crm history events --resource " + prim.name,
+			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + listNames(nodes) +
+				"; %s shows when it began.",
+		}
 		endsByItself := func(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
 		if waiting, _, _ := c.monitorWarnings(prim, endsByItself); len(waiting) == len(nodes) {
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
@@ -58,8 +67,11 @@ func (c *finder) findAdvisories() {
 			continue
 		}
 		reported = append(reported, cause)
-		p := problem.Problem{Kind: problem.Advisory, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{prim.name},
-			Summary: c.titleOf(prim) + " has a warning on " + listNames(nodes), Nodes: nodes, Cause: cause, ActOn: soleName(nodes)}
+		p := problem.Problem{
+			Kind: problem.Advisory, Subject: prim.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Resources: []string{prim.name}, Nodes: nodes, ActOn: soleName(nodes),
+			Summary: c.titleOf(prim) + " has a warning on " + listNames(nodes), Cause: cause,
+		}
 		if full := c.fullDisk(prim); full != "" {
 			p.Severity, p.Summary = problem.Critical, full
 			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(prim.name)+" has to write there")
@@ -71,7 +83,8 @@ func (c *finder) findAdvisories() {
 
 // fullDisk returns the summary for a service that cannot write; "" for any other.
 func (c *finder) fullDisk(prim *primitive) string {
-	nodes, _, _ := c.monitorWarnings(prim, func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace })
+	needsSpace := func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace }
+	nodes, _, _ := c.monitorWarnings(prim, needsSpace)
 	if nodes == nil {
 		return ""
 	}
@@ -85,15 +98,20 @@ func (c *finder) findBusy() {
 		if nodes == nil {
 			continue
 		}
-		p := problem.Problem{Kind: problem.Busy, Subject: prim.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{prim.name},
-			Summary: c.titleOf(prim) + " is busy on " + listNames(nodes), Nodes: nodes, Cause: sentences(reasons...),
-			ActOn: soleName(nodes), Command: "crm history events --resource " + prim.name,
-			Remedy: "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
+		p := problem.Problem{
+			Kind: problem.Busy, Subject: prim.name, Severity: problem.Warning, Handling: problem.Retrying,
+			Resources: []string{prim.name}, Nodes: nodes, ActOn: soleName(nodes),
+			Summary: c.titleOf(prim) + " is busy on " + listNames(nodes), Cause: sentences(reasons...),
+			Command: "crm history events --resource " + prim.name,
+			Remedy: "A restart or a move would cut off its clients. " +
+				"If this happens often, raise the server's limit or reduce its load; %s shows when it was busy.",
+		}
 		if stalled, _, _ := c.monitorWarnings(prim, busyAs(resources.BusyStalled)); stalled != nil {
 			p.Severity = problem.Critical
 			p.Handling = problem.NeedsPerson
 			p.Summary = c.titleOf(prim) + " is busy and serves nobody on " + listNames(stalled)
-			p.Remedy = "Find out what holds up the server, such as a locked table or slow storage; %s shows when it began."
+			p.Remedy = "Find out what holds up the server, such as a locked table or slow storage; " +
+				"%s shows when it began."
 		}
 		c.add(p)
 	}
@@ -106,15 +124,17 @@ func busyAs(degrees ...resources.Busy) func(command.Operation) bool {
 // reconnectDelay is how long nodes may take to notice that a server which they need is back.
 const reconnectDelay = 3 * time.Second
 
-// findUnreachableServers reports the nodes that cannot reach a server they need, such as a web farm's database; each node once.
+// findUnreachableServers reports the nodes that cannot reach a server they need, such as a web farm's database;
+// each node once.
 func (c *finder) findUnreachableServers() {
 	if c.shareIsMoving() {
 		return
 	}
 	var reported []string
+	isNew := func(node string) bool { return !slices.Contains(reported, node) }
 	for _, prim := range c.primitives {
 		nodes, reasons, _ := c.monitorWarnings(prim, withImpact(resources.ImpactCutOff))
-		if !slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(reported, n) }) {
+		if hasNewNode := slices.ContainsFunc(nodes, isNew); !hasNewNode {
 			continue
 		}
 		reported = append(reported, nodes...)
@@ -130,8 +150,11 @@ func (c *finder) findUnreachableServers() {
 // shareIsMoving reports whether a web farm's file share is down or has just started. The network is then not to blame.
 func (c *finder) shareIsMoving() bool {
 	share, isFarm := c.s.Resource(catalog.Lamp.ID(catalog.ShareIP))
-	if !isFarm || c.cutOff { // a node that is cut off cannot know, and assumes that the share is moving
-		return isFarm
+	if !isFarm {
+		return false
+	}
+	if c.cutOff { // this node has lost the cluster, so it cannot know, and assumes that the share is moving
+		return true
 	}
 	if !c.isServing(share) {
 		return true
