@@ -1,5 +1,5 @@
-// Package health finds out what is wrong with a cluster. [Find] is the only place where that is judged: the daemon calls it for
-// the API, for events and for alerts, and the shell calls it for a CIB in a file.
+// Package health finds out what is wrong with a cluster. The daemon calls [Find] for the API, for events and for
+// alerts, and the shell calls it for a CIB in a file. crm/view/verdict turns the problems into "OK" or not.
 //
 // It does no I/O. One fault is one problem: what does not run because of another problem is listed among that problem's resources.
 // It never claims that a resource runs, or is stopped, on a node about which nothing is known. See crm/api/problem/DESIGN.md.
