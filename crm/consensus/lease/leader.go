@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -76,7 +77,7 @@ func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Dura
 	if len(sent) < othersNeeded {
 		return 0, false
 	}
-	slices.SortFunc(sent, func(a, b time.Duration) int { return int(b - a) }) // the newest first
+	slices.SortFunc(sent, func(a, b time.Duration) int { return cmp.Compare(b, a) }) // the newest first
 	return l.beginLease(sent[othersNeeded-1]), true
 }
 
