@@ -17,7 +17,7 @@ var auxiliaryMutants = []mutant{
 	{name: "A2 a booted machine prolongs", test: farmStory("an_old_log"),
 		edits: []edit{{"crm/control/pair/mode.go", "d.Actions.Arm || state.Sole()", "true"}}},
 	{name: "A3 a gap is no news", test: "crm/consensus/lease.TestProlongedLeaseIsWaitedFor",
-		edits: []edit{{"crm/consensus/lease/prolong.go", "n.aliveAt, n.longLeaseFrom = now, now", ""}}},
+		edits: []edit{{"crm/consensus/lease/prolong.go", "n.aliveAt, n.untrackedLeaseFrom = now, now", ""}}},
 	{name: "A6 an auxiliary stops by itself", test: unconfirmed,
 		edits: []edit{{"crm/node/giveup.go", "b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)", ""}}},
 	{name: "A7 nothing is resumed", test: unconfirmed,

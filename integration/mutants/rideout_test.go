@@ -26,9 +26,9 @@ var rideOutMutants = []mutant{
 	{name: "R3 a grant opens the guard at once", test: hiccupStory + "shedding",
 		edits: []edit{{"crm/node/leaseholder/permit.go", "s.end = p.quickStop.leaseEnd", ""}}},
 	{name: "R4 a suspect is lost", test: leaseClaim,
-		edits: []edit{{"crm/consensus/lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt"}}},
+		edits: []edit{{"crm/consensus/lease/deadlines.go", "suspectAt+n.committed.RideOut.Span", "suspectAt"}}},
 	{name: "R4 proofs do not wait", test: leaseClaim,
-		edits: []edit{{"crm/consensus/lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", ""}}},
+		edits: []edit{{"crm/consensus/lease/deadlines.go", " + Stretch(n.committed.RideOut.Span)", ""}}},
 	{name: "R4 quick resources move before the lease ends", test: leaseClaim,
 		edits: []edit{
 			{"crm/consensus/lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.aliveAt) +"},

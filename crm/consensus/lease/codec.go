@@ -22,10 +22,11 @@ import (
 //	before    Renewed{Term: 1}                              Beat.Unreached
 //	before    Renewed{Commit: since}                        Renewed.Since
 //	before    Renewed{Sent: duration}                       Beat.Unanswered, Renew.Lease, Renewed.Lease
-//	after     Renewed{Term: 2, Sent: span, Commit: quick}   Beat.Record.RideOut; with zeros, Grant.RidesOut
+//	after     Renewed{Term: 2, Sent: span, Commit: quick}   Beat.Record.RideOut; with zeros, Grant.KnowsRideOut
 //	after     Renewed{Term: 3, Sent: writable}              Renewed.Writable; with zero, Beat.Stalled, Renew.Stalled
 //
-// Several extras of one message are in the order of this table.
+// Several extras of one message are in the order of this table. For example, Beat{Unreached: true, Stalled: true} is
+// written as three messages: Renewed{Term: 1}, the beat, and Renewed{Term: 3}. An older release sees only the beat.
 
 const (
 	wireVersion byte = 2
@@ -115,7 +116,7 @@ func (w *writer) grant(m Grant) {
 	w.number(m.Incarnation)
 	w.number(m.Seq)
 	w.duration(m.Length)
-	if m.RidesOut {
+	if m.KnowsRideOut {
 		w.renewed(rideOutExtra(RideOut{}))
 	}
 }
@@ -218,6 +219,7 @@ func (r *reader) messageWithLeadingExtras() Message {
 	first := r.message()
 	extra, _ := first.(Renewed) // zero for another kind, and zero is no extra
 	since := time.Duration(extra.Commit)
+	// To recognise an extra, build it again from the value that it would carry, and compare.
 	switch {
 	case extra == unreachedExtra():
 		beat, isBeat := r.resolveDurationExtra(r.message()).(Beat)
@@ -269,6 +271,7 @@ func withTrailingExtra(m, next Message) (merged Message, fits bool) {
 	return m, false
 }
 
+// withDiskExtra is withTrailingExtra for a diskExtra, which means Stalled or Writable depending on the message.
 func withDiskExtra(m Message, writable time.Duration) (merged Message, fits bool) {
 	switch m := m.(type) {
 	case Beat:
@@ -287,6 +290,7 @@ func withDiskExtra(m Message, writable time.Duration) (merged Message, fits bool
 	return m, false
 }
 
+// withRideOutExtra is withTrailingExtra for a rideOutExtra. After a Grant it is only a flag, so its values must be 0.
 func withRideOutExtra(m Message, rideOut RideOut) (merged Message, fits bool) {
 	switch m := m.(type) {
 	case Beat:
@@ -294,8 +298,8 @@ func withRideOutExtra(m Message, rideOut RideOut) (merged Message, fits bool) {
 		m.Record.RideOut = rideOut
 		return m, fits
 	case Grant:
-		fits = !m.RidesOut && rideOut.Span == 0 && rideOut.Quick == 0
-		m.RidesOut = true
+		fits = !m.KnowsRideOut && rideOut.Span == 0 && rideOut.Quick == 0
+		m.KnowsRideOut = true
 		return m, fits
 	}
 	return m, false

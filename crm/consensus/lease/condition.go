@@ -14,13 +14,13 @@ type Condition struct {
 // Condition returns the condition of a node. It is zero for a node that is not ready.
 func (d *Detector) Condition(now time.Duration, node string) Condition {
 	n := d.nodes[node]
-	if n == nil || n.state != ready || n.gone {
+	if n == nil || n.state != ready || n.gone { // gone: recorded as having left, or as proved silent
 		return Condition{}
 	}
-	if n.record.Restart > 0 { // it has a longer lease while it restarts its daemon, so silence is expected
+	if n.committed.Restart > 0 { // it has a longer lease while it restarts its daemon, so silence is expected
 		return Condition{}
 	}
-	leaseLeft := d.timing.NodeLease - (now - n.aliveAt)
-	leaseEndsSoon := leaseLeft < 2*d.timing.Beat
+	leaseLeft := d.timing.NodeLease - (now - n.aliveAt) // its lease began about when its last request came
+	leaseEndsSoon := leaseLeft < 2*d.timing.Beat        // Beat is the time between two such requests
 	return Condition{Unleased: leaseEndsSoon || !d.isHeardBy(n.beat), Stalled: n.beat.Stalled}
 }

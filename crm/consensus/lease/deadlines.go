@@ -15,7 +15,11 @@ import "time"
 //	silenced  its policy is due, and its virtual IPs are down
 //	timedOut  its give-up bound is over, which proves that all its resources have stopped
 //
-// A state is skipped if the next one is due no later. The rule numbers are those of DESIGN.md.
+// A state is skipped if the next one is due no later.
+//
+// The node's policy, ride-out and give-up bound are read from n.committed, its record in the replicated configuration.
+// Timing.GiveUp is the least such bound, and is enough for virtual IPs. A span that the node counts on its own clock is
+// lengthened with [Stretch], because that clock may be slow. The rule numbers are those of DESIGN.md.
 
 // deadline is the moment at which a node that stays silent enters a state.
 type deadline struct {
@@ -26,13 +30,14 @@ type deadline struct {
 
 // nextDeadline returns the next state change of a node that stays silent, or false if there is none.
 func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
-	if n.gone {
+	if n.gone { // it is known to run nothing
 		return deadline{}, false
 	}
 	switch n.state {
 	case waiting, ready, suspect, lapsed:
 		return d.nextDeadlineUntilLost(name, n), true
 	case lost, silenced:
+		// If the cluster fences, or the policy lets resources run on, waiting proves nothing and the node stays lost.
 		return d.nextDeadlineAfterLoss(name, n), d.timeoutIsProof(n)
 	}
 	return deadline{}, false
@@ -44,16 +49,17 @@ func (d *Detector) nextDeadlineUntilLost(name string, n *trackedNode) deadline {
 	lapsedAt := leaseEnd + d.timing.GiveUp
 	lostAt := d.lostAt(n, suspectAt)
 
-	// A broken node is lost at once, which would skip the state lapsed. Without fencing, its quick resources would then
-	// wait for the whole ride-out. So it is lost only just after it has lapsed.
-	stopsAll := n.record.Policy.StopsAll()
-	hasQuickResources := n.record.RideOut.Quick != 0 && stopsAll
+	// A broken node (one that sends beats but does no work) is lost at once, which would skip the state lapsed. Without
+	// fencing, its quick resources would then wait for the whole ride-out. So it is lost only just after it has lapsed.
+	stopsAll := n.committed.Policy.StopsAll()
+	hasQuickResources := n.committed.RideOut.Quick != 0 && stopsAll
 	if hasQuickResources && n.verdict == Broken && !d.fencingEnabled {
 		lostAt = max(lostAt, lapsedAt+time.Nanosecond)
 	}
 
+	notSuspectYet := !n.state.isRidingOut()
 	switch {
-	case !n.state.isRidingOut() && suspectAt < lostAt:
+	case notSuspectYet && suspectAt < lostAt:
 		return deadline{suspectAt, suspect, NodeSuspect}
 	case n.state == suspect && stopsAll && lapsedAt < lostAt:
 		return deadline{lapsedAt, lapsed, NodeLapsed}
@@ -78,19 +84,20 @@ func (d *Detector) suspectAndLeaseEnd(name string, n *trackedNode) (suspectAt, l
 		return d.formerDCSuspectAndLeaseEnd(n)
 	}
 
-	// A restart grant is a longer lease, for a restart of the daemon. A node gives it back with a beat that no longer
-	// asks for it. That counts even if it is never committed.
-	restartGrant, silentSince := n.record.Restart, n.aliveAt
+	// A restart grant is a longer lease, for a restart of the daemon. A node cuts it to an ordinary lease before it
+	// sends a beat that no longer asks for it. So that beat ends the long wait, even if it is never committed. The node
+	// must have acknowledged this DC's term, or the beat could be a late datagram from before the grant.
+	restartGrant, silentSince := n.committed.Restart, n.aliveAt
 	asksForNone := n.acknowledgedTerm && n.hasSentBeat() && n.beat.Record.Restart == 0
 	if restartGrant > 0 && asksForNone {
-		restartGrant, silentSince = 0, max(silentSince, n.longLeaseFrom)
+		restartGrant, silentSince = 0, max(silentSince, n.untrackedLeaseFrom) // no earlier than the cut
 	}
 
 	// A node is missed detect-within after its last beat, or after its restart grant if that is longer (rule N3).
 	suspectAt = silentSince + max(d.timing.DetectWithin, Stretch(restartGrant))
 	// An earlier DC may have granted a longer lease than this one does, so wait for that too (rule N4).
-	longLeaseEnd := n.longLeaseFrom + Stretch(max(d.longestLease(n), restartGrant))
-	return suspectAt, max(suspectAt, longLeaseEnd)
+	untrackedLeaseEnd := n.untrackedLeaseFrom + Stretch(max(d.longestLease(n), restartGrant))
+	return suspectAt, max(suspectAt, untrackedLeaseEnd)
 }
 
 // formerDCSuspectAndLeaseEnd is suspectAndLeaseEnd for the previous DC, while it has sent no beat in this term. Its
@@ -101,7 +108,7 @@ func (d *Detector) formerDCSuspectAndLeaseEnd(n *trackedNode) (suspectAt, leaseE
 	if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
 		leaseEnd = d.electedAt + Stretch(longest)
 	}
-	if d.knowsLastOlderAnswer {
+	if d.knowsLastOlderAnswer { // the voters have reported when they last answered it, which may be earlier
 		leaseEnd = min(leaseEnd, d.lastOlderAnswer+Stretch(longest))
 	}
 	if d.fencingEnabled {
@@ -109,6 +116,7 @@ func (d *Detector) formerDCSuspectAndLeaseEnd(n *trackedNode) (suspectAt, leaseE
 		// they elected this node, so that part of detect-within had already passed.
 		return d.electedAt + d.timing.DetectWithin - d.timing.Promise, leaseEnd
 	}
+	// Without fencing, nothing can be taken over before its virtual IPs are down.
 	return leaseEnd + d.timing.GiveUp, leaseEnd
 }
 
@@ -118,18 +126,19 @@ func (d *Detector) lostAt(n *trackedNode, suspectAt time.Duration) time.Duration
 	if n.skipsRideOut || n.poweredOff || n.verdict == Broken {
 		return suspectAt
 	}
-	return max(suspectAt+n.record.RideOut.Span, n.stopping.noFencingUntil)
+	// A node that says that it is stopping its resources gets longer; see takeStoppingBeat.
+	return max(suspectAt+n.committed.RideOut.Span, n.stopping.noFencingUntil)
 }
 
 // policyDue is when a silent node has surely begun to act on its policy.
 func (d *Detector) policyDue(name string, n *trackedNode) time.Duration {
 	_, leaseEnd := d.suspectAndLeaseEnd(name, n)
-	return leaseEnd + Stretch(n.record.RideOut.Span)
+	return leaseEnd + Stretch(n.committed.RideOut.Span)
 }
 
 // giveUpBound returns how long the node needs to stop its resources. A longer time counts as soon as a beat reports it.
 func (d *Detector) giveUpBound(n *trackedNode) time.Duration {
-	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
+	return max(d.timing.GiveUp, n.committed.GiveUp, n.beat.Record.GiveUp)
 }
 
 // SkipRideOut sets whether a silent node is lost without a ride-out: it was lost before, is leaving, or is to be fenced
@@ -157,10 +166,10 @@ type stopNotice struct {
 // takeStoppingBeat handles a beat that asks for no lease, because its node is stopping its resources. While such beats
 // arrive, the DC does not fence the node, unless the stops are overdue (rule R5).
 func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, hasDCLease bool) (_ Message, ok bool) {
-	if !d.isHeardBy(b) {
+	if !d.isHeardBy(b) { // the node does not know this DC yet, or does not hear it
 		return Hello{DC: d.dc, Term: d.term}, hasDCLease
 	}
-	if !d.fencingEnabled || n.verdict == Broken {
+	if !d.fencingEnabled || n.verdict == Broken { // there is no fencing to put off, or no hope that the stops work
 		return nil, false
 	}
 	if n.stopping.limit == 0 {

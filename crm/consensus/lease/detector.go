@@ -10,6 +10,9 @@ import (
 // renewal of its lease in datagrams called beats. The [Detector] answers them, and reports the nodes whose beats come
 // or stop. deadlines.go computes how long it waits for a silent node.
 //
+// One rule shapes most of it: a node gets only what the CIB has on record for it, because a later DC knows nothing else
+// when it decides how long to wait for that node.
+//
 // These terms are used below; the rule numbers are those of DESIGN.md.
 //
 //	CIB            the cluster's configuration and status, which raft replicates
@@ -18,6 +21,7 @@ import (
 //	restart grant  a longer lease, in which a node can restart its daemon
 //	ride-out       a grace period after the end of a lease, in which the node keeps its costly resources
 //	give-up bound  the time that a node needs to stop its resources
+//	detect-within  how long a node may be silent before it is missed
 
 // Detector finds out for the DC which nodes are ready, lost or proved silent, and answers their beats. The caller feeds
 // it with the CIB ([Detector.Expect]), beats ([Detector.Beat]) and the time ([Detector.Tick]). Each raft term needs a
@@ -45,10 +49,10 @@ type trackedNode struct {
 	losses int // how often the node was missed in this term
 
 	// From the CIB:
-	record Record
-	gone   bool // the node runs nothing: it gets no lease, and nobody waits for it
+	committed Record // the node's record
+	gone      bool   // the node runs nothing: it gets no lease, and nobody waits for it
 
-	// A new record that is on its way into the CIB:
+	// A new record that is on its way into the CIB (see syncRecord):
 	commitPending bool
 	pendingRecord Record
 	commitAskedAt time.Duration // when NodeRecord was last emitted for it
@@ -60,19 +64,21 @@ type trackedNode struct {
 	acknowledgedTerm bool
 	aliveAt          time.Duration // when the last sign of life was received, or the start of the term
 	readyAt          time.Duration // when a beat last found the node ready; 0 for never
-	// longLeaseFrom is the latest time at which a lease may have begun that is longer than this DC's. That is the start
-	// of the term, or the end of a restart grant, after which the node returns to its earlier length.
-	longLeaseFrom time.Duration
+	// untrackedLeaseFrom is the latest time at which the node may have begun a lease that this DC has not granted, and
+	// which may be longer than its own. No silence is proof before such a lease is over too. It is set at the start of
+	// the term (for a lease of an earlier DC), when the node cuts a restart grant to its earlier length, and when
+	// another node may have extended the lease (prolong.go).
+	untrackedLeaseFrom time.Duration
 
 	// What shortens or lengthens the wait for a silent node:
-	verdict      Verdict // of Health
-	skipsRideOut bool
-	poweredOff   bool // according to its fence device
-	stopping     stopNotice
+	verdict      Verdict    // whether the node does its work, according to Health
+	skipsRideOut bool       // see SkipRideOut
+	poweredOff   bool       // according to its fence device
+	stopping     stopNotice // its beats say that it is stopping its resources
 
 	// After a fencing:
 	fencedUpTo       uint64        // beats of this incarnation and earlier ones are ignored
-	heardWhenFenced  uint64        // the newest of those incarnations that had sent a beat by then
+	lastFencedRun    uint64        // the incarnation that was last heard before it; see NoteIdleRun
 	fencingCommitDue time.Duration // when the CIB must show the fencing; 0 if none is awaited
 }
 
@@ -97,6 +103,7 @@ const (
 
 func (s nodeState) isRidingOut() bool { return s == suspect || s == lapsed }
 
+// isMissed reports whether the node has fallen silent, or was fenced.
 func (s nodeState) isMissed() bool { return s != waiting && s != ready && s != left }
 
 // EventKind is what a [Detector] found out about a node.
@@ -118,7 +125,7 @@ const (
 	// NodeLeft: the node has stopped everything and says that it leaves.
 	NodeLeft
 	// NodeRecord: the caller must commit Event.Record for the node, then call Expect. The event is repeated when that
-	// takes long.
+	// takes long. It replaces any earlier NodeRecord of the node that the caller has put off.
 	NodeRecord
 	// NodeSuspect: the node is silent, but the DC waits for its ride-out (rule R4). NodeReady or NodeLost follows.
 	NodeSuspect
@@ -161,7 +168,7 @@ func (d *Detector) SetFencing(enabled bool) { d.fencingEnabled = enabled }
 
 // timeoutIsProof reports whether waiting long enough will prove that the node runs nothing.
 func (d *Detector) timeoutIsProof(n *trackedNode) bool {
-	return !d.fencingEnabled && n.record.Policy.StopsAll()
+	return !d.fencingEnabled && n.committed.Policy.StopsAll()
 }
 
 // SetVerdict records what [Health] has found out about a node. Until the first call it is [Working].
@@ -178,18 +185,18 @@ func (d *Detector) SetVerdict(node string, v Verdict) {
 func (d *Detector) Expect(node string, committed Record, gone bool) {
 	n := d.nodes[node]
 	if n == nil {
-		n = &trackedNode{aliveAt: d.electedAt, longLeaseFrom: d.electedAt}
+		n = &trackedNode{aliveAt: d.electedAt, untrackedLeaseFrom: d.electedAt}
 		d.nodes[node] = n
 		d.names = slices.Sorted(maps.Keys(d.nodes))
 	}
-	n.record = committed
+	n.committed = committed
 	if n.commitPending && committed == n.pendingRecord {
 		n.commitPending = false
 	}
 	n.gone = gone
 	hasProof := n.state == timedOut || n.state == fenced
 	if gone && hasProof {
-		n.watchAgain()
+		n.watchAgain() // the CIB has the proof now, so the node may come back
 	}
 }
 
@@ -205,10 +212,10 @@ func (d *Detector) Forget(node string) {
 // it hears this DC.
 func (d *Detector) Beat(now time.Duration, b Beat, hasDCLease bool) (answer Message, ok bool) {
 	n := d.nodes[b.Node]
-	if n == nil || b.Incarnation <= n.fencedUpTo || !isNewer(b, n.beat) {
+	if n == nil || b.Incarnation <= n.fencedUpTo || !isNewer(b, n.beat) { // unknown, fenced, or overtaken
 		return nil, false
 	}
-	if b.Stopping {
+	if b.Stopping { // it asks for no lease, only not to be fenced yet
 		return d.takeStoppingBeat(now, b, n, hasDCLease)
 	}
 	if d.isSignOfLife(b, n, hasDCLease) {
@@ -259,19 +266,16 @@ func (d *Detector) isSignOfLife(b Beat, n *trackedNode, hasDCLease bool) bool {
 	return d.isHeardBy(b) || !n.hasSentBeat()
 }
 
-// storeBeat makes b the node's newest beat, and completes its record.
+// storeBeat makes b the node's newest beat. It fills in the lease length of its record, which is the DC's to choose.
 func (d *Detector) storeBeat(now time.Duration, b Beat, n *trackedNode) {
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
 
-	// A node gives its restart grant back by asking for less. Only the first beat that does so counts, and only one
-	// that has acknowledged the term: an earlier beat may be older than the grant.
 	acknowledgedTerm := n.acknowledgedTerm || b.Term >= d.term
-	asksLessThanCommitted := b.Record.Restart < n.record.Restart
-	alreadyCounted := n.acknowledgedTerm && b.Record.Restart >= n.beat.Record.Restart
-	if acknowledgedTerm && asksLessThanCommitted && !alreadyCounted {
-		n.longLeaseFrom = now
+	// Until the node has acknowledged the term, a beat proves no cut: it may be a late datagram from before the grant.
+	if acknowledgedTerm && n.isFirstToCutRestartGrant(b) {
+		n.untrackedLeaseFrom = now // what is left of the grant ends at most one lease from now
 	}
-	b.Record.Lease = d.leaseToRecord(now, n)
+	b.Record.Lease = d.leaseLengthToCommit(now, n)
 
 	daemonRestarted := b.Incarnation != n.beat.Incarnation
 	if daemonRestarted && !n.state.isMissed() {
@@ -280,11 +284,25 @@ func (d *Detector) storeBeat(now time.Duration, b Beat, n *trackedNode) {
 	n.beat, n.acknowledgedTerm = b, acknowledgedTerm
 }
 
-// leaseToRecord is the lease length that the CIB must have for a node: usually what this DC grants. A longer length of
-// an earlier DC stays while such a lease may still last, or the node may return to one after a restart grant.
-func (d *Detector) leaseToRecord(now time.Duration, n *trackedNode) time.Duration {
-	recorded := n.record.Lease
-	mayBeInUse := n.record.Restart > 0 || now < n.longLeaseFrom+Stretch(recorded)
+// isFirstToCutRestartGrant reports whether b, which is not stored yet, is the first beat to show that the node has cut
+// its restart grant short. A node does that before it sends a beat that asks for less. With 60 s in the CIB:
+//
+//	beat 7 asks for 60 s  false: the node may have a lease of 60 s
+//	beat 8 asks for 0     true: the node has cut its lease to the usual length
+//	beat 9 asks for 0     false: the cut is known, even if the CIB still has 60 s
+func (n *trackedNode) isFirstToCutRestartGrant(b Beat) bool {
+	asksLessThanCommitted := b.Record.Restart < n.committed.Restart
+	previousBeatShowedIt := n.acknowledgedTerm && b.Record.Restart >= n.beat.Record.Restart
+	return asksLessThanCommitted && !previousBeatShowedIt
+}
+
+// leaseLengthToCommit is the lease length that the CIB must have for a node: usually what this DC grants. A longer
+// length of an earlier DC stays while such a lease may still last, or the node may return to one after a restart grant.
+func (d *Detector) leaseLengthToCommit(now time.Duration, n *trackedNode) time.Duration {
+	recorded := n.committed.Lease
+	mayReturnToIt := n.committed.Restart > 0
+	mayStillLast := now < n.untrackedLeaseFrom+Stretch(recorded) // Stretch allows for a slow clock on the node
+	mayBeInUse := mayReturnToIt || mayStillLast
 	if recorded > d.timing.NodeLease && mayBeInUse {
 		return recorded
 	}
@@ -293,7 +311,7 @@ func (d *Detector) leaseToRecord(now time.Duration, n *trackedNode) time.Duratio
 
 // longestLease is the longest lease that this node may have from any DC, restart grants aside.
 func (d *Detector) longestLease(n *trackedNode) time.Duration {
-	return max(d.timing.NodeLease, n.record.Lease)
+	return max(d.timing.NodeLease, n.committed.Lease)
 }
 
 func (d *Detector) markLeft(n *trackedNode) {
@@ -320,54 +338,73 @@ func (d *Detector) markReady(now time.Duration, n *trackedNode) {
 // grant answers the newest beat of a ready node. It grants only a length that is in the CIB, because a later DC reads
 // there how long to wait.
 func (d *Detector) grant(now time.Duration, n *trackedNode, hasDCLease bool) (_ Message, ok bool) {
-	recordIsCommitted := d.ensureCommitted(now, n)
+	mayConfirmRecord := d.syncRecord(now, n)
 	if n.gone || !hasDCLease {
 		return nil, false
 	}
 	g := Grant{
 		DC: d.dc, Term: d.term, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Seq: n.beat.Seq,
-		Length: d.timing.NodeLease, RidesOut: n.beat.Record.RideOut.Supported,
+		Length: d.timing.NodeLease, KnowsRideOut: n.beat.Record.RideOut.Supported,
 	}
 	switch {
-	case recordIsCommitted:
-		g.Length = max(g.Length, n.record.Restart)
-	case n.record.Lease >= g.Length:
+	case mayConfirmRecord:
+		g.Length = max(g.Length, n.committed.Restart)
+	case n.committed.Lease >= g.Length:
 		g.Interim = true // a commit may take longer than a lease, so renew it without confirming the record
-	default:
+	default: // not even the length of this DC's leases is in the CIB yet
 		return nil, false
 	}
 	return g, true
 }
 
-// ensureCommitted reports whether the CIB has the record of the node's newest beat. If not, it emits NodeRecord, and
-// repeats that after a while. A pending request for a restart grant counts as committed, because the DC may delay it
-// for long.
-func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
+// syncRecord has the record of the node's newest beat committed, and reports whether a grant may confirm it. The node
+// acts on a confirmed record, so the CIB must have it, and no commit that is on its way may replace it. With a policy
+// as the example:
+//
+//	the beat has  the CIB has  on its way  action                            confirm
+//	stop          stop         nothing     none                              yes
+//	ignore        stop         nothing     request "ignore"                  no
+//	ignore        stop         ignore      repeat the request after a while  no
+//	stop          stop         ignore      request "stop" after a while      no
+//
+// A difference that only adds time for a restart is harmless, and never prevents the confirmation. That matters because
+// the DC may put off such a commit for long.
+func (d *Detector) syncRecord(now time.Duration, n *trackedNode) (mayConfirm bool) {
 	wanted := n.beat.Record
-	differs := wanted != n.record
-	// A commit that is still on its way could replace the record that the CIB has now.
-	recordIsStable := !n.commitPending || onlyLongerRestart(n.pendingRecord, n.record)
-	if !differs && recordIsStable {
-		if n.commitPending { // the node no longer asks for the restart grant: withdraw the request
-			n.commitPending = false
-			d.emit(NodeRecord, n)
+	needsCommit := wanted != n.committed
+	committedWillHold := !n.commitPending || onlyAddsRestartTime(n.pendingRecord, n.committed)
+	if !needsCommit && committedWillHold {
+		if n.commitPending { // that can only be a restart grant, which the node no longer asks for
+			d.withdrawCommit(n)
 		}
 		return true
 	}
 
 	alreadyAsked := n.commitPending && wanted == n.pendingRecord
-	mustAsk := differs && !alreadyAsked
+	mustAsk := needsCommit && !alreadyAsked
 	mustAskAgain := n.commitPending && now-n.commitAskedAt >= d.timing.NodeLease/2
 	if mustAsk || mustAskAgain {
-		n.pendingRecord, n.commitPending, n.commitAskedAt = wanted, true, now
-		d.emit(NodeRecord, n)
+		d.requestCommit(now, n)
 	}
-	return recordIsStable && onlyLongerRestart(wanted, n.record)
+	return committedWillHold && onlyAddsRestartTime(wanted, n.committed)
 }
 
-// onlyLongerRestart reports whether a record differs from the committed one only by a longer restart grant. Such a
+// requestCommit asks the caller to commit the record of the node's newest beat.
+func (d *Detector) requestCommit(now time.Duration, n *trackedNode) {
+	n.pendingRecord, n.commitPending, n.commitAskedAt = n.beat.Record, true, now
+	d.emit(NodeRecord, n)
+}
+
+// withdrawCommit cancels a request. That needs no event of its own, because each NodeRecord replaces the one before,
+// and this one has the record that is already in the CIB.
+func (d *Detector) withdrawCommit(n *trackedNode) {
+	n.commitPending = false
+	d.emit(NodeRecord, n)
+}
+
+// onlyAddsRestartTime reports whether a record differs from the committed one only by a longer restart grant. Such a
 // record may be committed at any moment without harm: the DC would only notice a loss later.
-func onlyLongerRestart(r, committed Record) bool {
+func onlyAddsRestartTime(r, committed Record) bool {
 	same := r
 	same.Restart = committed.Restart
 	return same == committed && r.Restart > committed.Restart
@@ -395,7 +432,7 @@ func (d *Detector) Tick(now time.Duration) []Event {
 	}
 	for _, name := range d.names {
 		n := d.nodes[name]
-		if n.fencingCommitDue > 0 && now >= n.fencingCommitDue {
+		if n.fencingCommitDue > 0 && now >= n.fencingCommitDue { // see fencingCommitTimeout
 			n.watchAgain()
 		}
 		d.passDeadlines(now, name, n)
@@ -439,15 +476,16 @@ func (d *Detector) Next() (earliest time.Duration, found bool) {
 	return earliest, found
 }
 
-// Fenced notes a confirmed fencing. It has ended all runs of the node's daemon up to this incarnation, so
-// beats of those runs that still arrive are ignored. A later run is not affected.
+// Fenced notes a confirmed fencing. It has ended all runs of the node's daemon up to this incarnation, so beats of
+// those runs that still arrive are ignored. The caller passes the highest incarnation that the fenced boot could reach,
+// because the daemon may have restarted unheard. A run after the next boot is not affected.
 func (d *Detector) Fenced(node string, incarnation uint64) {
 	n := d.nodes[node]
 	if n == nil {
 		return
 	}
 	n.fencedUpTo = max(n.fencedUpTo, incarnation)
-	n.heardWhenFenced = min(n.beat.Incarnation, n.fencedUpTo)
+	n.lastFencedRun = min(n.beat.Incarnation, n.fencedUpTo)
 	laterRunIsUp := n.beat.Incarnation > n.fencedUpTo
 	switch {
 	case laterRunIsUp, n.state == left: // the state stays
@@ -473,14 +511,21 @@ func (d *Detector) Ignores(node string, incarnation uint64) bool {
 	return incarnation <= n.fencedUpTo || incarnation < n.beat.Incarnation
 }
 
-// NoteIdleRun records that a check has found an ignored run of a node's daemon alive and running nothing. So its beats
-// are not merely late datagrams. They count again if the CIB has the node as gone, unless this very run was fenced
-// (rule W4).
+// NoteIdleRun lets an ignored run of a node's daemon count again (rule W4). Call it when a request over TCP has found
+// that run alive, and running no resource. That shows that its beats are not merely late datagrams.
+//
+// For example, run 5 was heard last, and a fencing has barred all runs of that boot, but has not rebooted the machine.
+// The daemon is then restarted as run 6. If run 6 is found idle, only the runs up to 5 stay barred. Run 5 itself never
+// counts again.
 func (d *Detector) NoteIdleRun(node string, incarnation uint64) {
+	if !d.Ignores(node, incarnation) {
+		return
+	}
 	n := d.nodes[node]
-	if d.Ignores(node, incarnation) && n.gone && incarnation != n.heardWhenFenced {
+	wasFencedItself := incarnation == n.lastFencedRun
+	if n.gone && !wasFencedItself { // gone: the CIB too says that the node runs nothing
 		n.fencedUpTo = min(n.fencedUpTo, incarnation-1)
-		n.beat = Beat{}
+		n.beat = Beat{} // so that the next beat of this run counts as the newest
 	}
 }
 

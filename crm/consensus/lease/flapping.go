@@ -38,9 +38,10 @@ func (h *Health) noteContact(n *nodeHealth, at time.Duration) {
 // included. It does not count if the node has announced it, or if it may be the fault of this leader or of the whole
 // network.
 func (h *Health) absencesUntil(n *nodeHealth, at time.Duration) (sum Absences, isAbsence bool) {
-	from := max(n.contactAt, h.leaderImpairedAt)
-	announced := n.beat.Leaving || n.beat.Record.Restart > 0
-	isAbsence = at-from >= h.timing.DetectWithin && !announced && !h.leaderWasPaused(at)
+	from := max(n.contactAt, h.leaderImpairedAt)             // the time in which the leader was impaired is left out
+	announced := n.beat.Leaving || n.beat.Record.Restart > 0 // it is shutting down, or restarting its daemon
+	longEnoughToBeMissed := at-from >= h.timing.DetectWithin
+	isAbsence = longEnoughToBeMissed && !announced && !h.leaderWasPaused(at)
 	return n.absences.With(from, at, n.rideOut()), isAbsence
 }
 
@@ -50,9 +51,9 @@ func (h *Health) leaderWasPaused(now time.Duration) bool {
 }
 
 // judgeFlapping marks the nodes that flap, and clears those that are steady again. A node is marked only while a
-// majority of the voters works without it.
+// majority of the voters works without it: a flapping node is better than no quorum.
 func (h *Health) judgeFlapping(now time.Duration, voters quorum.Voters, works func(node string) bool) {
-	if h.leaderWasPaused(now) || !voters.Met(works) {
+	if h.leaderWasPaused(now) || !voters.Met(works) { // Met: it is true of a majority
 		h.leaderImpairedAt = now
 	}
 	h.judgedAt = now

@@ -14,6 +14,15 @@ import (
 // It has three sources: the nodes' beats (the datagrams in which they ask for leases), their progress with the raft
 // log, and checks. A check is a test of TCP in both directions, which the caller runs. A time of 0 means "never". The
 // rule numbers are those of DESIGN.md.
+//
+// Two spans recur. Something is recent if it happened within detect-within, after which a silent node is missed
+// (350 ms by default). And NoProgressTimeout, about 6 s, is how long a node may do no work. A fault escalates so:
+//
+//	a quarter of it  a check that has not passed is repeated, and the other nodes are checked too
+//	half of it       the fault is lasting: it is shown, and the node no longer counts towards a working majority
+//	all of it        the node is broken, and gets no lease
+//
+// The file has the inputs first, then the judgement of the nodes, that of the leader, and the results for display.
 
 // Health judges the work of all nodes for the leader of one term. The caller passes on every beat, runs the checks that
 // [Health.BeginCheck] asks for, and calls [Health.Observe] and [Health.Judge] once per beat interval.
@@ -117,6 +126,7 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	if b.Stalled {
 		n.diskStalledAt = now
 	}
+	// The node reports that its TCP requests fail; or it was fenced, and only a check can make its beats count again.
 	if b.Unreached || ignored {
 		n.recheckWanted = true
 	}
@@ -160,7 +170,7 @@ func (h *Health) BeginCheck(now time.Duration, node string) bool {
 	if n.checkIsRunning || failoverMayBeUnderWay || isSilent || now < n.checkRequiredAt {
 		return false
 	}
-	isRequired := n.checkBegan < n.checkRequiredAt
+	isRequired := n.checkBegan < n.checkRequiredAt // the newest check began too early to count
 	needsRepeat := n.recheckWanted || n.failingSince > 0
 	repeatIsDue := needsRepeat && now-n.checkBegan >= h.timing.NoProgressTimeout/4
 	if !isRequired && !repeatIsDue {
@@ -223,7 +233,7 @@ func (h *Health) judgeNodes(now time.Duration, majorityWorks bool) {
 			recovered := n.HasWholeLog && n.hasPassedRequiredCheck() && n.checkResult == NoFault
 			n.broken = !recovered
 		case faultyFor >= h.timing.NoProgressTimeout && majorityWorks:
-			n.broken, n.checkRequiredAt = true, now
+			n.broken, n.checkRequiredAt = true, now // only a check from now on can show that it has recovered
 		case faultyFor > 0 && h.keepsFailingChecks(now, n):
 			newestFailure = max(newestFailure, n.failingSince, n.reachableSince)
 		}
@@ -256,9 +266,10 @@ func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (longest time.Durat
 // logOverdueSince returns since when a node has not acknowledged log entries, or 0.
 //
 // The time in which the node reports a stalled disk does not count. That excuse is limited: the node is broken after
-// DiskStallTimeout in all, counted while it is reachable and a majority can write.
+// DiskStallTimeout in all, counted while it is reachable and a majority can write. For a stall that begins at 0, the
+// result moves along with the node's reports until about 54 s. NoProgressTimeout later, at 60 s, the node is broken.
 func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
-	if n.LogOwedSince == 0 || n.RefusesLog {
+	if n.LogOwedSince == 0 || n.RefusesLog { // there is nothing to excuse, or no excuse
 		return n.LogOwedSince
 	}
 	stallBegan := max(n.LogOwedSince, n.reachableSince, h.unwritableAt)
@@ -317,8 +328,10 @@ func (h *Health) reasonToStepDown(
 
 	switch { // the first case that applies decides
 	case !majorityWorks && voters.Met(otherFollows) && voters.Met(tcpWorks):
+		// The others are a majority by themselves, and TCP to them works. So only their datagrams do not arrive here.
 		return HearsNoMajority, h.timing.DetectWithin
 	case !majorityWorks && voters.Met(otherCouldVote):
+		// The others are alive and could elect a leader, but this one cannot work with them.
 		return ReachesNoMajority, h.timing.NoProgressTimeout / 2
 	case lacksOwnLease && anotherCouldLead:
 		return HasNoLease, h.timing.NoProgressTimeout
@@ -397,7 +410,7 @@ func (h *Health) Fault(now time.Duration, node string) (Fault, time.Duration) {
 	switch { // a cause comes before the faults that it leads to
 	case sendsBeats && n.beatIsIgnored:
 		return Ignored, 0
-	case n.flapping && now-n.contactAt < h.timing.NoProgressTimeout+n.rideOut():
+	case n.flapping && now-n.contactAt < h.timing.NoProgressTimeout+n.rideOut(): // after that, it is simply silent
 		return Flapping, 0
 	case sendsBeats && n.beatAt-n.heardLeaderAt >= h.timing.DetectWithin/2:
 		return Deaf, now - n.heardLeaderAt

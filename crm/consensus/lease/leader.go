@@ -43,7 +43,7 @@ func (l *Leader) Granted(voter string, term uint64, sentAt time.Duration) {
 	if term < l.term {
 		return
 	}
-	if term > l.term || l.requestSentAt == nil {
+	if term > l.term || l.requestSentAt == nil { // the first answer of a term
 		l.term, l.revoked = term, false
 		l.requestSentAt = make(map[string]time.Duration)
 		l.lastOlderAnswer = make(map[string]time.Duration)
@@ -55,6 +55,8 @@ func (l *Leader) Granted(voter string, term uint64, sentAt time.Duration) {
 
 // End returns when the lease of the term ends or has ended, and whether there was one. voters is the latest
 // configuration, committed or not. This node itself counts as answering now, so the lease of a single voter never ends.
+//
+// The caller may act on the result, so End also remembers when the lease began, for [Leader.Bound].
 func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Duration, bool) {
 	termIsOver := term < l.term
 	isRevoked := term == l.term && l.revoked
@@ -63,7 +65,7 @@ func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Dura
 	}
 	othersNeeded := quorum.Of(len(voters)) - 1
 	if othersNeeded == 0 {
-		return l.beginLease(now), true
+		return l.noteLeaseStart(now), true
 	}
 	if term != l.term { // no voter has answered in this term yet
 		return 0, false
@@ -78,11 +80,12 @@ func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Dura
 		return 0, false
 	}
 	slices.SortFunc(sent, func(a, b time.Duration) int { return cmp.Compare(b, a) }) // the newest first
-	return l.beginLease(sent[othersNeeded-1]), true
+	// With five voters, two others are needed. If requests sent at 9, 7 and 4 were answered, the lease begins at 7.
+	return l.noteLeaseStart(sent[othersNeeded-1]), true
 }
 
-// beginLease notes the beginning of a lease, and returns its end.
-func (l *Leader) beginLease(start time.Duration) (end time.Duration) {
+// noteLeaseStart records the beginning of a lease for Bound, and returns its end.
+func (l *Leader) noteLeaseStart(start time.Duration) (end time.Duration) {
 	if !l.hadLease || start > l.lastLeaseStart {
 		l.lastLeaseStart, l.hadLease = start, true
 	}
@@ -111,7 +114,8 @@ func (l *Leader) Bound(promise time.Duration) time.Duration {
 	return l.lastLeaseStart + promise
 }
 
-// NoteOlderAnswer records a voter's report of when it last answered an older leader, at the latest. Call it after
+// NoteOlderAnswer records a voter's report of when it last answered an older leader, at the latest. Such reports
+// shorten the wait for the previous DC's services. Each is an upper bound, so the earliest is kept. Call it after
 // Granted for the same voter.
 func (l *Leader) NoteOlderAnswer(voter string, term uint64, answeredAt time.Duration) {
 	if term != l.term {

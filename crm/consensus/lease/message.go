@@ -69,8 +69,12 @@ type Grant struct {
 	Incarnation uint64        // of that beat
 	Seq         uint64        // of that beat
 	Length      time.Duration // counted from when the beat was sent: Timing.NodeLease, or a committed restart grant
-	Interim     bool          // the beat's record is not committed yet, so the node must not relax its behaviour
-	RidesOut    bool          // the DC has read the record's RideOut; older releases do not
+	// Interim means that the beat's record is not committed yet, so the node must not relax its behaviour. If the
+	// sender is no DC, it means that the grant cannot revive a lease that has ended.
+	Interim bool
+	// KnowsRideOut means that the sender has read Record.RideOut. Only older releases check that: without it, they drop
+	// their ride-out.
+	KnowsRideOut bool
 }
 
 // Hello asks a node to acknowledge the DC's term with a beat, at once. A new DC sends it to every node, and in answer

@@ -15,6 +15,12 @@ import (
 //
 // Each beat also carries a promise: a [Record] of what the node will do when its lease ends. It may ask for a restart
 // grant too, which is a longer lease in which the node can restart its daemon.
+//
+// The DC commits the record to the cluster's replicated log, and until then marks its grants as interim. They renew the
+// lease, but confirm nothing. The record has the policy (no-quorum-policy, such as "stop") and the ride-out, a grace
+// period before the policy is due.
+//
+// An order of the DC, such as a start, is valid only within the lease too; see [NodeLease.Order].
 
 // NodeLease is the lease of this node, with what the node has promised the DC.
 type NodeLease struct {
@@ -40,16 +46,17 @@ type NodeLease struct {
 	dcHeardAt      time.Duration // when the last message of a DC came; 0 before the first
 	newestOrderSeq uint64        // the newest beat that an order of this term has named
 	isDC           bool
-	dcLeaseEnd     time.Duration // valid if isDC
+	dcLeaseEnd     time.Duration // the end of its right to act as DC; valid if isDC
 
 	// What the beats say, and what is in force. These differ until the DC has committed a change.
 	promise        Record
-	policyFirstSeq uint64 // the first beat that carried promise.Policy
-	policy         Policy // in force
-	request        rideOutRequest
-	rideOut        RideOutSpec // in force
+	policyFirstSeq uint64         // the first beat that carried promise.Policy
+	policy         Policy         // in force
+	request        rideOutRequest // the ride-out that the beats ask for
+	rideOut        RideOutSpec    // in force
 }
 
+// sentBeat is what the node remembers of a beat, to compute the lease when the answer comes.
 type sentBeat struct {
 	seq             uint64
 	sentAt          time.Duration
@@ -85,7 +92,7 @@ func (n *NodeLease) Adopt(end, usualLength time.Duration, policy Policy) {
 	if usualLength > 0 {
 		n.usualLength = min(usualLength, n.usualLength)
 	}
-	if policy != NoPolicy {
+	if policy != NoPolicy { // NoPolicy means that it is not known
 		n.policy, n.promise.Policy = policy, policy
 	}
 }
@@ -156,7 +163,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	}
 	answered := n.unanswered[i]
 	if g.Prolongs() { // the sender is no DC; see prolong.go
-		return n.prolong(now, answered, g)
+		return n.extendWithoutDC(now, answered, g)
 	}
 	n.dcHeardAt = now
 	n.unanswered = n.unanswered[i+1:] // the answer to an older beat cannot make the lease longer
@@ -165,7 +172,8 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 
 	length := min(g.Length, n.timing.NodeLease)
 	if answered.asksForRestart {
-		// A later beat may have asked for a shorter lease, and the DC may already rely on that.
+		// A later beat may have asked for a shorter lease, and the DC may already rely on that. If beat 7 asked for
+		// 60 s and beat 8 for none, a late answer to beat 7 gives only the usual length.
 		length = min(g.Length, max(n.usualLength, answered.shortestRestart))
 	} else {
 		n.usualLength = length
@@ -181,12 +189,12 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	end := answered.sentAt + length
 	isLonger := end > n.end
 	n.end = max(n.end, end)
-	return isLonger && end > now
+	return isLonger && end > now // a very late grant may be over before it arrives
 }
 
 // End is when the lease ends or has ended; 0 before the first grant.
 func (n *NodeLease) End() time.Duration {
-	if n.isDC {
+	if n.isDC { // see Lead
 		dcLeaseBegan := n.dcLeaseEnd - n.timing.DCLease
 		return dcLeaseBegan + max(n.lengthInThisTerm(), n.timing.DCLease)
 	}
@@ -234,7 +242,7 @@ func (n *NodeLease) Acknowledge(dc string, term uint64) {
 	namesUnknownDC := term == n.term && n.dc == ""
 	if term > n.term || namesUnknownDC {
 		n.term, n.dc = term, dc
-		n.newestOrderSeq = 0
+		n.newestOrderSeq = 0 // the orders of a new DC are not compared with those of the old one
 	}
 }
 
@@ -292,9 +300,10 @@ func (n *NodeLease) Order(now time.Duration, term, seq uint64) error {
 	return ErrStale
 }
 
+// orderIsFresh reports whether the lease that was requested with beat seq would still last.
 func (n *NodeLease) orderIsFresh(now time.Duration, seq uint64) bool {
 	b := n.recent[seq%maxSentBeats]
-	beatIsKnown := seq > 0 && b.seq == seq
+	beatIsKnown := seq > 0 && b.seq == seq // otherwise a newer beat has taken its slot
 	// If a newer order came first, this one is old even if the clock has stood still.
 	overtaken := seq < n.newestOrderSeq
 	return beatIsKnown && now < b.sentAt+n.lengthInThisTerm() && !overtaken

@@ -48,7 +48,8 @@ type rideOutRequest struct {
 // further quick resource applies at once. Any relaxation applies only after a grant has confirmed that it is committed
 // (rule R2).
 func (n *NodeLease) Request(r RideOutSpec) (changed bool) {
-	if n.request.record.Supported && n.request.spec == r {
+	hasAskedBefore := n.request.record.Supported
+	if hasAskedBefore && n.request.spec == r {
 		return false
 	}
 	n.request = rideOutRequest{spec: r, record: r.Record(), firstSeq: n.seq + 1}
@@ -56,7 +57,8 @@ func (n *NodeLease) Request(r RideOutSpec) (changed bool) {
 	return true
 }
 
-// confirmRideOut puts the requested ride-out in force once the DC's answer to a beat shows that it is committed.
+// confirmRideOut puts the requested ride-out in force once the DC's answer to a beat shows that it is committed. The
+// answered beat must have carried the request, and the grant must not be interim (sent while the commit is under way).
 func (n *NodeLease) confirmRideOut(g Grant) {
 	if g.Seq >= n.request.firstSeq && !g.Interim {
 		n.rideOut = n.request.spec

@@ -13,7 +13,7 @@ func TestRideOutFollowsItsMessage(t *testing.T) {
 	for m, plain := range map[Message]Message{
 		Beat{Node: "a", Record: Record{RideOut: rideOut}}:                  Beat{Node: "a"},
 		Beat{Node: "a", Record: Record{RideOut: RideOut{Supported: true}}}: Beat{Node: "a"},
-		Grant{DC: "b", RidesOut: true}:                                     Grant{DC: "b"},
+		Grant{DC: "b", KnowsRideOut: true}:                                 Grant{DC: "b"},
 	} {
 		got, err := Decode(Encode(m))
 		if err != nil || !slices.Equal(got, []Message{m}) || !bytes.HasPrefix(Encode(m), append(Encode(plain), kindRenewed, 0, 0)) {

@@ -44,8 +44,10 @@ func NewVoter(longestPromise time.Duration, storedTerm uint64, now time.Duration
 // An earlier promise to another leader ends with this: the leader of a newer term was elected only after the lease
 // of the earlier one had ended.
 func (v *Voter) Heard(now time.Duration, leader string, term uint64, promise time.Duration) bool {
-	termIsOver := term < v.Floor() || term < v.term || term == v.releasedTerm
-	if termIsOver {
+	helpedLaterCandidate := term < v.Floor()
+	answeredLaterLeader := term < v.term
+	leaderIsHandingOver := term == v.releasedTerm
+	if helpedLaterCandidate || answeredLaterLeader || leaderIsHandingOver {
 		return false
 	}
 	if term == v.term && v.leader != "" && v.leader != leader {
@@ -114,11 +116,12 @@ func (v *Voter) Release(leader string, term uint64) bool {
 // MayTimeoutNow reports whether this voter may obey raft's message TimeoutNow ("become a candidate now") from this
 // sender. Only the leader that has released it before may send that (rule V4).
 func (v *Voter) MayTimeoutNow(sender string) bool {
-	return sender == v.leader && v.releasedTerm == v.term && v.term > 0
+	wasReleased := v.releasedTerm == v.term && v.term > 0 // both are 0 before the first promise
+	return sender == v.leader && wasReleased
 }
 
 // LastAnswerBefore returns the latest time at which this voter may have answered a leader of a term before the given
-// one.
+// one. The leader of the given term learns from it how long its predecessor's lease can have lasted.
 func (v *Voter) LastAnswerBefore(term uint64) time.Duration {
 	if v.term == term {
 		return v.lastOlderAnswerAt

@@ -7,7 +7,12 @@ import (
 )
 
 // This file is the Permit's exchange with the DC, the node that leads the cluster. A beat is a heartbeat that asks for
-// a lease, and promises a policy: what this node will do when the lease ends. A grant is the DC's answer.
+// a lease, and promises a policy: what this node will do when the lease ends. A grant is the DC's answer. The policy
+// comes from the CIB, the cluster's configuration, whose versions are numbered by their index in the raft log.
+//
+// After a lease has ended, the policy is due only after a grace period, the ride-out. The Enforcer then applies it.
+// Whatever moves the end of the lease must be published: passed to the Enforcer's alarm, and to the kernel guard, which
+// silences the virtual IPs at that moment.
 //
 // Set the promise with [Permit.Promise], send each [Permit.Beat] to the DC, and pass the answer to [Permit.Granted].
 // Ask [Permit.Order] before acting on an order.
@@ -18,7 +23,7 @@ func (p *Permit) Promise(promise lease.Record, index uint64) {
 	before := p.state()
 	promise.Policy = p.choosePolicy(promise.Policy, index)
 	p.lease.Promise(promise)
-	if p.rideOutOver() {
+	if p.rideOutOver() { // the old policy is due, or has been applied
 		p.noteStricterPromise(before)
 	}
 	after := p.state()
@@ -35,22 +40,25 @@ func (p *Permit) choosePolicy(configured lease.Policy, index uint64) lease.Polic
 		return p.lease.Policy()
 	}
 	if configured != p.promised {
-		if p.holdsBack(configured) {
+		if p.holdBack(configured) {
 			return p.promised
 		}
 		p.promised, p.policyIndex = configured, index
 	}
-	p.newestIndex, p.heldBackSince = index, 0
+	p.newestIndex = index
+	p.heldBackSince = 0 // no policy is waiting any more
 	return configured
 }
 
 // leastHoldBack is enough for an election, or for reading the rest of the log, on a busy machine.
 const leastHoldBack = 3 * time.Second
 
-// holdsBack reports whether a new, stricter policy must wait a little. Without a lease it would stop the resources at
-// once. But a node that reads such a change has just got its network back, and will most likely have a lease in a
-// moment. The first call starts the wait. The caller holds p.mu.
-func (p *Permit) holdsBack(policy lease.Policy) bool {
+// holdBack makes a new, stricter policy wait a little if the lease has expired, and reports whether it must still wait.
+// The first call starts the wait. The caller holds p.mu.
+//
+// Without a lease, a change from "ignore" to "stop" would stop the resources at once. But a node that reads such a
+// change has just got its network back, and will most likely have a lease in a moment.
+func (p *Permit) holdBack(policy lease.Policy) bool {
 	leaseExpired := p.lease.End() != 0 && p.lease.Remaining(p.cfg.Clock()) <= 0
 	isStricter := policy.StopsAll() && !p.lease.Policy().StopsAll()
 	if !leaseExpired || !isStricter {
@@ -67,10 +75,13 @@ func (p *Permit) holdsBack(policy lease.Policy) bool {
 // time for those stops counts from this moment. The caller holds p.mu.
 func (p *Permit) noteStricterPromise(before permitState) {
 	after := p.state()
-	if after.policy != before.policy && !before.policy.StopsAll() {
+	moreMayHaveToStop := after.policy != before.policy && !before.policy.StopsAll()
+	if moreMayHaveToStop {
 		p.stricterSince = p.cfg.Clock()
 	}
-	if after.spared != before.spared { // what was left running must stop before a beat promises that it has
+	// The old policy may have spared some resources: left them running. They must stop before a beat promises that they
+	// have, so the policy counts as not applied yet.
+	if after.spared != before.spared {
 		p.stricterSince = p.cfg.Clock()
 		p.applied = lease.NoPolicy
 	}
@@ -101,15 +112,17 @@ func (p *Permit) Beat(appliedIndex uint64) lease.Beat {
 
 // Granted handles the answer to a beat.
 func (p *Permit) Granted(grant lease.Grant) {
-	p.change(func() {
-		// A DC may have started the resources elsewhere, so stops that were put off must come before its lease. A
-		// grant that only prolongs the lease comes from a node that is not the DC.
+	p.changeUnlessSettling(func() {
+		// This node may have put off its stops while it heard no DC (deferral.go). A DC may have started the resources
+		// elsewhere meanwhile, so its grant is dropped, and makes those stops due instead. A grant that merely prolongs
+		// the lease comes from a node that is not the DC, and which has started nothing.
 		if p.deferring() && !grant.Prolongs() {
 			p.deferral.ended = true
 			return
 		}
-		// An interim grant renews the lease, but cannot relax the policy. While virtual IPs still have to stop, a
-		// policy that keeps resources running would let them answer again too early.
+		// If the lease had ended, the virtual IPs may still have to stop (the quick stop). A grant that put a laxer
+		// policy in force, such as "ignore", would let them answer again too early. So it is treated as interim: it
+		// renews the lease, but leaves the policy as it is.
 		grant.Interim = grant.Interim || p.quickStop.pending()
 		p.lease.Granted(p.cfg.Clock(), grant)
 	})
@@ -125,7 +138,7 @@ func (p *Permit) Granting() (bool, lease.Policy) {
 
 // Hello acknowledges a new DC's term. If it returns true, the caller must send a beat at once.
 func (p *Permit) Hello(hello lease.Hello) bool {
-	p.endDeferral()
+	p.endDeferral() // there is a DC again, so stops that were put off are due
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lease.Hello(p.cfg.Clock(), hello)
@@ -150,10 +163,11 @@ func (p *Permit) DC() (name string, term uint64) {
 
 // Lead takes the place of grants on the DC itself. Call it whenever the DC's right to lead has been renewed until end.
 func (p *Permit) Lead(term uint64, end time.Duration) {
-	p.change(func() { p.lease.Lead(term, end) })
+	p.changeUnlessSettling(func() { p.lease.Lead(term, end) })
 }
 
-// Follow ends Lead. It is allowed even while [Permit.MustSettle] is true, because it never extends the lease.
+// Follow ends Lead. Unlike a grant, it takes effect even while the policy is being applied, because it never extends
+// the lease.
 func (p *Permit) Follow() {
 	p.mu.Lock()
 	p.lease.Follow()

@@ -6,10 +6,13 @@ import (
 	"systole/crm/consensus/lease"
 )
 
-// This file lets an auxiliary (a node without a vote beside a two-node cluster) keep harmless resources running after
-// its lease has ended, because without a DC, the leading node, nobody could start them again (rule A6 in
-// crm/control/pair/DESIGN.md). When the node hears a DC, it must stop them before its virtual IPs may answer again:
-// that DC may have started them elsewhere.
+// This file lets an auxiliary (a node without a vote beside a two-node cluster) defer its stops: it keeps harmless
+// resources running after its lease has ended. The lease may have ended because the cluster has no DC (leading node),
+// and then nobody could start them again (rule A6 in crm/control/pair/DESIGN.md). It goes like this:
+//
+//  1. The lease ends. The kernel silences the virtual IPs, but nothing is stopped.
+//  2. The node hears a DC, which may have started the resources elsewhere. That ends the deferral.
+//  3. The node stops the resources. Only then does it take a lease, and its virtual IPs may answer again.
 
 // deferral is what may keep running after the end of the lease.
 type deferral struct {
@@ -17,23 +20,25 @@ type deferral struct {
 	ended     bool             // the deferral is over, so the stops are due; reset with the next lease
 }
 
-// Defer sets the resources whose stop may be deferred, as read from the CIB at the given log index. It changes nothing
-// after the lease has expired, or if a newer CIB has been read before.
+// Defer sets the resources whose stop may be deferred. index is the raft log index of the configuration that they were
+// read from. The call is ignored after the lease has expired, or if a newer configuration has been read before.
 func (p *Permit) Defer(resources lease.Primitives, index uint64) {
-	p.change(func() {
+	p.changeUnlessSettling(func() {
 		if index < p.newestIndex || p.expired() {
 			return
 		}
 		if resources != p.deferral.resources {
 			p.deferral.resources = resources
-			p.policyIndex = index // so that the next daemon ignores older CIBs
+			p.policyIndex = index // it is saved, so that the next daemon ignores older configurations
 		}
 	})
 }
 
-// deferrable returns the resources whose stop is deferred under a policy, or "" for none. The caller holds p.mu.
-func (p *Permit) deferrable(policy lease.Policy) lease.Primitives {
-	stopsAsPromised := policy == lease.PolicyStop && p.heldUntil == 0 // and not because Permit.Hold has run out
+// deferredUnder returns the resources whose stop is deferred under a policy (no-quorum-policy). The set is a string of
+// ids, so "" means none. The caller holds p.mu.
+func (p *Permit) deferredUnder(policy lease.Policy) lease.Primitives {
+	// A permit that the daemon extends by itself (Permit.Hold) has the policy "stop" too, but never defers.
+	stopsAsPromised := policy == lease.PolicyStop && p.heldUntil == 0
 	if stopsAsPromised && !p.deferral.ended {
 		return p.deferral.resources
 	}
@@ -48,20 +53,21 @@ func (p *Permit) Deferring() bool {
 	return p.deferring()
 }
 
-func (p *Permit) deferring() bool { return p.expired() && p.state().deferrable != "" }
+// deferring is Deferring for a caller that holds p.mu.
+func (p *Permit) deferring() bool { return p.expired() && p.state().deferred != "" }
 
 // endDeferral makes the deferred stops due.
 func (p *Permit) endDeferral() {
-	p.change(func() {
+	p.changeUnlessSettling(func() {
 		if p.deferring() {
 			p.deferral.ended = true
 		}
 	})
 }
 
-// deferStops reports whether all stops can still be deferred. If any resource must stop now, it ends the deferral for
-// all of them, because the others may have to stop before that resource.
-func (e *Enforcer) deferStops(ctx context.Context) bool {
+// keepDeferring puts all stops off once more if it may, and reports whether it did. If a resource runs whose stop may
+// not be deferred, it ends the deferral for all, because the others may have to stop before that resource.
+func (e *Enforcer) keepDeferring(ctx context.Context) bool {
 	if !e.permit.Deferring() {
 		return false
 	}
@@ -69,6 +75,6 @@ func (e *Enforcer) deferStops(ctx context.Context) bool {
 		e.permit.endDeferral()
 		return false
 	}
-	e.lastDeferred = e.cfg.Clock()
+	e.lastDeferred = e.cfg.Clock() // the time that the stops may take counts from here
 	return true
 }

@@ -12,6 +12,9 @@ import (
 // This file is the deputy: a second process that stops the node's resources at the end of the lease if the daemon has
 // died, and no other has been started. Like the daemon, it first stops the quick resources, such as virtual IPs, and
 // the others after a grace period, the ride-out.
+//
+// The deputy has neither the configuration nor the network. It goes by what the daemon has saved: the lease ([Saved]),
+// the [Note], and the record of what runs, which belongs to the executor (the part that runs resource agents).
 
 // Note stores one value for the deputy and the next run of the daemon: how long stops may take before the resources
 // are killed (an [allowance]), or [LeaveAlone]. It must be 0 after a reboot, and its methods must never block.
@@ -20,7 +23,7 @@ type Note interface {
 	Save(time.Duration)
 }
 
-// LeaveAlone is the Note that makes the deputy stop nothing.
+// LeaveAlone is the Note that makes the deputy stop nothing, because no other node would take the resources over.
 const LeaveAlone time.Duration = -1
 
 // RunDeputy waits for the end of the dead daemon's lease, applies its no-quorum-policy, and returns when that is done.
@@ -36,7 +39,7 @@ func RunDeputy(ctx context.Context, cfg Config, execConfig executor.Config) erro
 	if saved.RideOut.Quick != "" {
 		firstStop = saved.End
 	}
-	if !waitInCharge(ctx, cfg, saved, firstStop) {
+	if !sleepUnlessReplaced(ctx, cfg, saved, firstStop) {
 		return context.Cause(ctx)
 	}
 
@@ -46,10 +49,11 @@ func RunDeputy(ctx context.Context, cfg Config, execConfig executor.Config) erro
 	executorEnded := make(chan error, 1)
 	go func() { executorEnded <- e.exec.Run(ctx) }()
 
-	if cfg.Clock() < policyDue && !e.deferStops(ctx) {
+	// During the ride-out, stop the quick resources, unless this node may put off all its stops (deferral.go).
+	if cfg.Clock() < policyDue && !e.keepDeferring(ctx) {
 		e.stopQuick(ctx)
 	}
-	if !waitInCharge(ctx, cfg, saved, policyDue) {
+	if !sleepUnlessReplaced(ctx, cfg, saved, policyDue) {
 		stopExecutor()
 		return <-executorEnded
 	}
@@ -65,7 +69,7 @@ func RunDeputy(ctx context.Context, cfg Config, execConfig executor.Config) erro
 			}
 		}
 	}
-	if saved.Spared.Resources != "" {
+	if saved.Spared.Resources != "" { // these keep running, because no other node may take them over
 		e.awaitRemainingOperations(ctx)
 	}
 	stopExecutor()
@@ -85,15 +89,16 @@ func newDeputyEnforcer(cfg Config, saved Saved, execConfig executor.Config) *Enf
 	return NewEnforcer(permit, executor.New(execConfig))
 }
 
-// waitInCharge sleeps until moment, and reports whether the deputy must still act. It returns false if ctx ends, or if
-// a new daemon has taken the lease over.
-func waitInCharge(ctx context.Context, cfg Config, saved Saved, moment time.Duration) bool {
+// sleepUnlessReplaced sleeps until moment, and reports whether the deputy must still act. It returns false if ctx ends,
+// or if a new daemon has taken the lease over.
+func sleepUnlessReplaced(ctx context.Context, cfg Config, saved Saved, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
 		if !wake.Sleep(ctx, min(left, pollInterval)) {
 			return false
 		}
 		latest, _ := cfg.Store.Load()
-		if latest.Incarnation != saved.Incarnation || latest.End > saved.End {
+		leaseIsTakenOver := latest.Incarnation != saved.Incarnation || latest.End > saved.End
+		if leaseIsTakenOver {
 			return false
 		}
 	}
@@ -107,7 +112,7 @@ func (e *Enforcer) awaitRemainingOperations(ctx context.Context) {
 	for wake.Sleep(ctx, pollInterval) {
 		allWereIdle := true
 		for _, active := range e.exec.Active() {
-			if active.InFlight == "" {
+			if active.InFlight == "" { // no operation is running on it
 				wasIdle[active.ID] = true
 			}
 			allWereIdle = allWereIdle && wasIdle[active.ID]

@@ -15,6 +15,9 @@ import (
 // that (rule N2 in crm/consensus/lease/DESIGN.md). Usually the policy is to stop all resources. It is due after the
 // ride-out, a grace period in which only the quick resources, such as virtual IPs, stop. Resources that may keep
 // running without a lease are called spared.
+//
+// Three parts work together. The [Permit] knows when the lease ends, and which policy this node has promised to the DC,
+// the leading node. The executor runs the resource agents. The Enforcer watches the first, and commands the second.
 
 // LeaseEnded is the cause in the executor's reports of what the enforcer has stopped.
 const LeaseEnded = "the node lease ended"
@@ -36,7 +39,7 @@ type Enforcer struct {
 	cfg    Config
 	permit *Permit
 	exec   *executor.Executor
-	bound  bound // how long the stops may take; see giveup.go
+	bound  bound // how long the stops may take, as promised to the DC; see giveup.go
 
 	// Run's goroutine owns these.
 	applied      lease.Policy  // the policy that has been applied since the lease ended; NoPolicy for none
@@ -77,7 +80,7 @@ func (e *Enforcer) Run(ctx context.Context) {
 func (e *Enforcer) reconcile(ctx context.Context) time.Duration {
 	state := e.permit.snapshot()
 	if left := state.end - e.cfg.Clock(); left > 0 {
-		if e.applied != lease.NoPolicy {
+		if e.applied != lease.NoPolicy { // this lease follows one whose end was acted on
 			e.resume(ctx)
 		}
 		e.cfg.Ending.Set(left)
@@ -86,7 +89,7 @@ func (e *Enforcer) reconcile(ctx context.Context) time.Duration {
 	if state.end == 0 { // there has been no lease yet
 		return untilWoken
 	}
-	if e.deferStops(ctx) {
+	if e.keepDeferring(ctx) { // only harmless resources run, whose stops may wait until a DC is heard
 		return min(pollInterval, cmp.Or(e.permit.UntilDue(), pollInterval)) // never 0, which would spin
 	}
 	if e.cfg.Clock() < state.rideOutEnd {
@@ -95,7 +98,7 @@ func (e *Enforcer) reconcile(ctx context.Context) time.Duration {
 	return e.settle(ctx, state)
 }
 
-// resume undoes a freeze when there is a lease again. Stopped resources are started by the DC, the leading node.
+// resume undoes a freeze when there is a lease again. Stopped resources are started by the DC.
 func (e *Enforcer) resume(ctx context.Context) {
 	e.applied = lease.NoPolicy
 	e.cfg.Log.Info("this node has a lease again and may run resources")
@@ -111,7 +114,8 @@ func (e *Enforcer) settle(ctx context.Context, state permitState) time.Duration 
 		e.applied = lease.NoPolicy
 	}
 	if !satisfies(e.applied, state.policy) {
-		if stillDue := e.permit.settle(lease.NoPolicy); !stillDue { // a new lease has just arrived
+		// Noting that nothing is applied makes the permit refuse every lease while the stops run.
+		if stillDue := e.permit.noteApplied(lease.NoPolicy); !stillDue { // a new lease has just arrived
 			return 0
 		}
 		if !e.applyPolicy(ctx, state) {
@@ -120,11 +124,11 @@ func (e *Enforcer) settle(ctx context.Context, state permitState) time.Duration 
 		e.applied, e.appliedFor = state.policy, state.rideOutEnd
 		e.killAt = 0
 	}
-	if !e.permit.MustSettle() {
+	if !e.permit.MustSettle() { // the permit already knows that the policy is applied
 		return pollInterval
 	}
 	if e.awaitResultsLogged(ctx) {
-		e.permit.settle(e.applied)
+		e.permit.noteApplied(e.applied)
 	}
 	return 0
 }
@@ -178,12 +182,16 @@ func (e *Enforcer) stopInTime(ctx context.Context, state permitState) error {
 	if onlyDemote {
 		stopAll = e.exec.DemoteAll
 	}
-	if e.killAt == 0 && e.exec.Loaded(ctx) { // until the executor has loaded its state, nothing seems to run here
+	// The time of the kill is set once, so that a retry does not put it off. That must wait until the executor has
+	// loaded its state, because nothing seems to run here before.
+	if e.killAt == 0 && e.exec.Loaded(ctx) {
 		if stopTime := e.stopTime(e.exec.Active()); stopTime > 0 {
-			e.killAt = max(state.policyDue, e.lastDeferred) + e.allowance().limit(stopTime)
+			stopsDueSince := max(state.policyDue, e.lastDeferred)
+			// The allowance cuts stopTime short if the other nodes count on less than the stop timeouts.
+			e.killAt = stopsDueSince + e.allowance().limit(stopTime)
 		}
 	}
-	if e.killAt == 0 {
+	if e.killAt == 0 { // nothing is known to run that could do harm
 		return stopAll(ctx, LeaseEnded)
 	}
 
@@ -216,7 +224,7 @@ func (e *Enforcer) awaitResultsLogged(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	await := e.exec.Settled
+	await := e.exec.Settled // waits until no operation is left, and all results are delivered
 	if runsSpared := len(e.exec.Active()) > len(e.exec.Unspared()); runsSpared {
 		await = e.exec.Delivered // their operations go on, so wait only for the results that exist now
 	}

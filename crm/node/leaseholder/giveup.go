@@ -14,16 +14,24 @@ import (
 // This file maintains the give-up bound: the longest time that this node needs to stop its resources after its lease
 // has ended. Usually that is a minimum, Timing.GiveUp, plus the sum of their stop timeouts. Without fencing, the DC
 // (the leading node) starts them elsewhere after that time. So the node promises a bound in its heartbeats, the DC
-// records it in the CIB, and the node refuses a start that needs a longer bound until that is recorded.
+// records it in the CIB (the replicated configuration and status), and the node refuses a start that needs a longer
+// bound until that is recorded. For example, with the minimum left out:
 //
-// The node keeps its promise by killing what has not stopped in time. An [allowance] says when.
+//	                                          promised  recorded
+//	a resource runs whose stop may take 10 s    12 s      12 s    (bounds are rounded up)
+//	a start is ordered that adds 20 s           32 s      12 s    Covers refuses it
+//	the DC has recorded the promise             32 s      32 s    Covers allows the repeated order
+//
+// The node keeps its promise by killing what has not stopped in time. An [allowance] says when: either after a fixed
+// limit, or a deduction earlier than the stop timeouts allow. A fixed limit comes from takeover-deadline, the option
+// with which the peer in a two-node cluster takes over after a set time.
 
 // Facts is what this node's copy of the CIB says about its bound.
 type Facts struct {
 	Recorded          time.Duration // the bound in the CIB
 	RecordedByThisRun bool          // if an earlier run of the daemon promised it, it may be out of date
 	CopyIsPrivate     bool          // this machine of a two-node cluster has lost its peer, which does not see the copy
-	NobodyWaits       bool          // for this node's stops: it has left in good order, or no other node can be DC
+	NobodyWaits       bool          // nobody waits for its stops: it has left in good order, or no other can be DC
 	Fixed             time.Duration // the bound that takeover-deadline asks for, whatever runs; 0 for none
 	// StopTimeout returns the configured timeout of a resource's stop; 0 if it is unknown.
 	StopTimeout func(resources.Op) time.Duration
@@ -63,13 +71,13 @@ func (e *Enforcer) GiveUp(readFacts func() Facts) time.Duration {
 	involvesDeadline := earlier.isFixed() || next.isFixed()
 	peerKnows := facts.RecordedByThisRun && !facts.CopyIsPrivate && facts.Recorded == e.bound.promised
 	if involvesDeadline && !peerKnows {
-		next = next.stricter(earlier, e.stopTime(running))
+		next = stricterOf(next, earlier, e.stopTime(running))
 	}
 
 	e.bound.allowance.Store(int64(next))
 	note := time.Duration(next)
 	if facts.NobodyWaits {
-		note = LeaveAlone
+		note = LeaveAlone // the deputy need not stop anything
 	}
 	if e.cfg.Note != nil {
 		e.cfg.Note.Save(note)
@@ -84,8 +92,8 @@ func (e *Enforcer) promiseFixed(facts Facts) allowance {
 	return fixedAllowance(facts.Fixed / 2)
 }
 
-// promiseTimeouts promises the sum of the stop timeouts. It returns by how much the stops must be cut short, because
-// the DC relies on a shorter bound or a timeout was lowered. The caller holds bound.mu.
+// promiseTimeouts promises the sum of the stop timeouts. It returns a deduction: by how much the stops must be cut
+// short, because the DC relies on a shorter bound or a timeout was lowered. The caller holds bound.mu.
 func (e *Enforcer) promiseTimeouts(running []*executor.Active, facts Facts) allowance {
 	minimum := e.cfg.Timing.GiveUp
 	ofRunning, withOrdered := e.sumStopTimeouts(running, facts)
@@ -97,14 +105,17 @@ func (e *Enforcer) promiseTimeouts(running []*executor.Active, facts Facts) allo
 		leastDeduction = e.allowance().deduction() // the DC may still rely on what an earlier run has promised
 	}
 	available := min(e.loweredStopTime(running, facts), orderlyPart(max(0, reliedOn-minimum)))
-	return allowance(max(leastDeduction, e.stopTime(running)-available))
+	shortfall := e.stopTime(running) - available // negative if there is more time than the stops may take
+	return allowance(max(leastDeduction, shortfall))
 }
 
 // promise switches to the wanted bound if it may, and returns the bound that is promised now. An earlier promise stays
 // until it is recorded, so that the CIB's next value is known. It is replaced sooner only if it is less than what the
 // running resources need.
 func (b *bound) promise(recorded, neededNow, wanted time.Duration) time.Duration {
-	if recorded == b.promised || neededNow > b.promised {
+	isRecorded := recorded == b.promised
+	isTooShort := neededNow > b.promised
+	if isRecorded || isTooShort {
 		b.promised = wanted
 	}
 	return b.promised
@@ -116,7 +127,7 @@ func (b *bound) covers(recorded, needed time.Duration) bool {
 }
 
 // Covers reports whether the bound in the CIB allows for stopping what op may start. If not, GiveUp asks for a longer
-// bound until the given time, by which the order must have been repeated.
+// bound until the given time, by which the order must have been repeated. For that, Covers remembers the order.
 func (e *Enforcer) Covers(op resources.Op, until time.Time, readFacts func() Facts) bool {
 	if !op.Action.MayActivate() || e.cfg.harmless(op.Agent) {
 		return true
@@ -124,7 +135,7 @@ func (e *Enforcer) Covers(op resources.Op, until time.Time, readFacts func() Fac
 	e.bound.mu.Lock()
 	defer e.bound.mu.Unlock()
 	facts := readFacts()
-	if facts.Fixed > 0 {
+	if facts.Fixed > 0 { // any start fits, once the kill follows takeover-deadline and the CIB has that bound
 		return e.allowance().isFixed() && e.bound.covers(facts.Recorded, facts.Fixed)
 	}
 	if e.bound.ordered == nil {
@@ -153,9 +164,9 @@ func (e *Enforcer) sumStopTimeouts(running []*executor.Active, facts Facts) (ofR
 	return ofRunning, withOrdered
 }
 
-// stopTime returns how long the stops of these resources may take before the kill, by the timeouts in the executor's
-// record; 0 if all are harmless. It applies even with fencing, because somebody may turn fencing off while this node
-// is cut off.
+// stopTime returns how long the stops of these resources may take before the kill; 0 if all are harmless. It goes by
+// the timeouts that the executor (which runs the resource agents) has on record, since those need no CIB. It applies
+// even with fencing, because somebody may turn fencing off while this node is cut off.
 func (e *Enforcer) stopTime(running []*executor.Active) time.Duration {
 	return e.stopTimeBy(running, func(active *executor.Active) time.Duration { return active.StopTimeout })
 }

@@ -16,6 +16,13 @@ import (
 //	            stop. A new lease ends this phase.
 //	settling    The ride-out is over, so the policy is due: usually, everything must stop. No lease is accepted.
 //	settled     The policy has been applied. The node may take a lease again.
+//
+// The policy is the option no-quorum-policy in the CIB, the cluster's configuration. The node promises it to the DC in
+// beats, its requests for a lease, and the DC answers with grants. The kernel guard is a firewall rule that silences
+// the virtual IPs at the end of the permit, even if the daemon hangs.
+//
+// Two things can put off the stops. In a two-node cluster, the daemon may hold the permit: extend it by itself
+// (hold.go). And a node without a vote may defer the stops of harmless resources until it hears a DC (deferral.go).
 
 // Permit is this node's right to run resources. Make one with [New] for each run of the daemon. Its methods for the
 // exchange with the DC are in beats.go.
@@ -77,7 +84,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, earlier Saved) *Pe
 
 // adopt takes over the lease of an earlier run of the daemon.
 func (p *Permit) adopt(earlier Saved) {
-	wasHeld := earlier.Held || earlier.Spared != (lease.Spared{})
+	wasHeld := earlier.Held || earlier.Spared != (lease.Spared{}) // only a held permit spares resources
 	if wasHeld {
 		p.heldUntil, p.spared = earlier.End, earlier.Spared
 		earlier.Policy = lease.PolicyIgnore // the saved "stop" came from the hold, and was not promised to a DC
@@ -94,11 +101,11 @@ type permitState struct {
 	rideOutEnd    time.Duration
 	policyDue     time.Duration // rideOutEnd, or the later moment at which the policy became stricter
 	policy        lease.Policy
-	policyIndex   uint64
-	usualLength   time.Duration // of the leases granted
+	policyIndex   uint64        // see Permit.policyIndex
+	usualLength   time.Duration // of a lease, except one that bridges a restart of the daemon
 	rideOut       lease.RideOutSpec
-	spared        lease.Spared
-	deferrable    lease.Primitives
+	spared        lease.Spared     // what keeps running after a hold, because the peer may not take it over
+	deferred      lease.Primitives // what keeps running after the lease, until a DC is heard
 	guardReleased bool
 }
 
@@ -122,7 +129,7 @@ func (p *Permit) state() permitState {
 		s.end = p.quickStop.leaseEnd
 		s.rideOut.Quick = p.quickStop.resources
 	}
-	s.deferrable = p.deferrable(s.policy)
+	s.deferred = p.deferredUnder(s.policy)
 	return s
 }
 
@@ -162,7 +169,8 @@ func (p *Permit) rideOutOver() bool {
 }
 
 // MustSettle reports whether the policy is due, and has not been applied yet. Until it has, this node neither asks for
-// a lease nor takes one: a late grant would revive services that may have started elsewhere.
+// a lease nor takes one: a late grant would revive services that may have started elsewhere. The same holds during the
+// ride-out if the quick resources have failed to stop.
 func (p *Permit) MustSettle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -182,12 +190,13 @@ func satisfies(applied, required lease.Policy) bool {
 	if applied == required || applied.StopsAll() {
 		return true
 	}
+	// "ignore" asks for nothing, so any policy that has been applied will do.
 	return applied != lease.NoPolicy && required == lease.PolicyIgnore
 }
 
-// settle records which policy has been applied; NoPolicy means that the enforcer is about to apply one. It returns
-// false, and does nothing, if there is a lease again.
-func (p *Permit) settle(applied lease.Policy) bool {
+// noteApplied records which policy has been applied. The enforcer passes NoPolicy before it applies one, so that no
+// lease is accepted meanwhile. If there is a lease again, noteApplied does nothing and returns false.
+func (p *Permit) noteApplied(applied lease.Policy) (stillDue bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.rideOutOver() {
@@ -195,7 +204,7 @@ func (p *Permit) settle(applied lease.Policy) bool {
 	}
 	p.applied = applied
 	if applied != lease.NoPolicy {
-		p.finishQuickStop()
+		p.finishQuickStop() // the policy has dealt with the quick resources too
 	}
 	return true
 }
@@ -210,15 +219,15 @@ func (p *Permit) Stopping() bool {
 // StopFailed reports whether the enforcer's last attempt to carry out the policy has failed.
 func (p *Permit) StopFailed() bool { return p.stopFailed.Load() }
 
-// change runs modify under the lock, and passes the new end on to the kernel guard and the enforcer. It does nothing
-// while [Permit.MustSettle] is true.
-func (p *Permit) change(modify func()) {
+// changeUnlessSettling runs modify under the lock, and passes the new end on to the kernel guard and the enforcer.
+// While [Permit.MustSettle] is true, it drops the change: nothing may call off stops that are due.
+func (p *Permit) changeUnlessSettling(modify func()) {
 	p.mu.Lock()
 	if p.mustSettle() {
 		p.mu.Unlock()
 		return
 	}
-	p.beginQuickStopIfDue() // first, or a new grant would hide that the lease had expired
+	p.recordQuickStopIfDue() // first, or a new grant would hide that the lease had expired
 	before := p.state()
 	modify()
 	after := p.state()
@@ -239,14 +248,16 @@ func (p *Permit) change(modify func()) {
 		return
 	}
 	p.publish(after)
-	if after.end < before.end || !wasValid { // an ordinary renewal only moves the alarm
+	endsSooner := after.end < before.end
+	if endsSooner || !wasValid { // for an ordinary renewal, it is enough that publish has moved the alarm
 		p.wakeEnforcer()
 	}
 }
 
 func (p *Permit) wakeEnforcer() { wake.Nudge(p.changed) }
 
-// publish passes a new state to the kernel guard, the alarm and the store.
+// publish passes a new state to the kernel guard, to the alarm that wakes the enforcer, and to the store, in which the
+// next run of the daemon finds it.
 func (p *Permit) publish(s permitState) {
 	p.renewGuard(s)
 	p.cfg.Ending.Set(max(0, s.end-p.cfg.Clock()))
@@ -255,7 +266,7 @@ func (p *Permit) publish(s permitState) {
 	}
 	saved := Saved{
 		Incarnation: p.incarnation, End: s.end, Usual: s.usualLength, Policy: s.policy, Index: s.policyIndex,
-		Spared: s.spared, RideOut: s.rideOut, Deferrable: s.deferrable,
+		Spared: s.spared, RideOut: s.rideOut, Deferrable: s.deferred,
 	}
 	if s.policyDue > s.rideOutEnd { // the policy became stricter later, and the time for the stops counts from then
 		saved.End = s.policyDue
@@ -278,9 +289,9 @@ func (p *Permit) renewGuard(s permitState) {
 	}
 }
 
-// Tick renews the kernel guard if the end of the lease has not moved since the last call, because the guard may have
-// skipped a small change. Call it whenever the timer for the beats fires, which it does in each interval without a
-// grant.
+// Tick lets the kernel guard catch up when the grants stop coming. The guard may skip a renewal that moves its end only
+// a little, so Tick repeats the last one if the end has not moved since the previous call. Call it whenever the timer
+// for the beats fires, which it does in each interval without a grant.
 func (p *Permit) Tick() {
 	p.mu.Lock()
 	s := p.state()

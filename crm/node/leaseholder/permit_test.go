@@ -39,7 +39,7 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 		t.Error("the node does not owe what it promised for the end of its lease")
 	}
 
-	r.settle(lease.PolicyStop)
+	r.noteApplied(lease.PolicyStop)
 	r.Granted(grant(r.Beat(0)))
 	if r.Remaining() != timing.NodeLease {
 		t.Errorf("after the policy was carried out, remaining %v, want %v", r.Remaining(), timing.NodeLease)
