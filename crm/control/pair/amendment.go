@@ -18,6 +18,9 @@ import (
 // branch, its private copy of the CIB (the cluster's configuration and status). It accepts only amendments: changes
 // that stop, start or unmanage its own resources, or set its own standby. They never let it run more. When the peer is
 // back, they are committed to the shared log before anything is scheduled.
+//
+// The machine's [Scope] says what it may run: its own resources, which it ran when contact was lost, and those that it
+// takes over. A resource is movable to a node if that node could take it over without proof that the other is off.
 
 // ErrNeedsPeer is the error for a change that a machine must not make without its peer.
 var ErrNeedsPeer = errors.New("this change needs both nodes")
@@ -78,7 +81,7 @@ func (s Scope) Amend(accepted Amendments, before, after *cib.CIB, takeover Reach
 		}
 	}
 	changes := s.differences(was.View, is.View)
-	if len(changes) == 0 {
+	if len(changes) == 0 { // the edit changes no effective value, so there is nothing to replay later
 		return nil, ErrNeedsPeer
 	}
 	// The peer takes over what falls silent here, and cannot know that it was stopped on purpose.
@@ -144,7 +147,7 @@ func (a Amendment) stopsAny(d dependencies, some ids) (id string, stops bool) {
 }
 
 // checkInScope returns an error if the amended resource is neither this machine's own nor one that it takes over. A
-// member of a group or clone that gets the same amendment always passes.
+// member of a group or clone that gets the same amendment always passes, because the whole is checked instead.
 func (s Scope) checkInScope(d dependencies, a Amendment, changes Amendments) error {
 	r, _ := d.View.Resource(a.Resource)
 	isAmendedToo := func(outer *model.Resource) bool {
@@ -159,7 +162,7 @@ func (s Scope) checkInScope(d dependencies, a Amendment, changes Amendments) err
 		here = promoted
 		role = "promoted"
 	}
-	maps.Copy(here, s.movable(d))
+	maps.Copy(here, s.primitivesToTake(d))
 	if !slices.ContainsFunc(division.PrimitivesIn(r.Resource), func(id string) bool { return here[id] }) {
 		return fmt.Errorf("%s was not %s on %s when the nodes lost contact", a.Resource, role, s.Self)
 	}

@@ -126,7 +126,8 @@ func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	return risksData || mayBeNewDeviceOfPeer
 }
 
-// claimant returns the MAC address whose answer counts as the peer's; "" if there is none.
+// claimant returns the MAC address whose answer counts as the peer's; "" if there is none. An answer that a switch has
+// relayed, or that other hosts may give too, does not show a living peer, unless the address also answers a ping.
 func (g Segment) claimant(p Probe, reach Reach) string {
 	for _, responder := range p.Responders {
 		othersMayAnswer := p.DuplicateCheckOff && !p.RunsHere
@@ -154,13 +155,13 @@ func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 	for _, p := range probes {
 		claimant := g.claimant(p, reach)
 		switch {
-		case !p.Asked:
-		case p.RunsHere:
+		case !p.Asked: // no evidence either way
+		case p.RunsHere: // any answer is another host's, and could be confused with this machine's
 			holdsAddress = true
 			survey.OwnAddressClaimed = survey.OwnAddressClaimed || claimant != ""
 			onlyThisMachineAnswers := !p.DuplicateCheckOff && len(p.Responders) == 0
 			isRecognizable = isRecognizable || onlyThisMachineAnswers
-		case claimant == "":
+		case claimant == "": // its silence means something only if the peer had it
 			survey.PeerAddressesVacant = survey.PeerAddressesVacant || p.RunsOnPeer
 		case survey.PeerAddresses != Answered: // the first answer is the one to report
 			survey.PeerAddresses = Answered
@@ -168,7 +169,7 @@ func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 		}
 	}
 	survey.Unrecognizable = holdsAddress && !isRecognizable
-	if survey.PeerAddresses == Answered {
+	if survey.PeerAddresses == Answered { // the peer may be alive, but may have stopped some of its addresses
 		survey.PeerAddressesVacant = false
 		survey.Vacancy = g.vacancy(probes, reach)
 	}

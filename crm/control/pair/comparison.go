@@ -12,6 +12,9 @@ import (
 // This file decides when a machine gives its virtual IPs to a peer with better networks (rule P24). Example: one cable
 // of node a carries both the cluster link and the web address, and is cut. The beacons (Ethernet broadcasts) of b, on a
 // second network, say that b still has the web network. So a stops its addresses, and b takes over.
+//
+// An AddressSet is a bit mask of virtual IPs, so x &^ y is those of x that are not in y. Each machine has two: Lacks,
+// the addresses whose network it has lost, and Holds, those that it runs.
 
 // concession says whether this machine has given its addresses up to the peer since contact was lost.
 type concession uint8
@@ -43,23 +46,24 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	}
 	networkReturned := c.lacks&^own.Lacks != 0
 	lostOnlySomeNetworks := c.lacks == 0 && own.Lacks != 0 && !own.NoCarrier
-	c.restored.run(elapsed, networkReturned, t.NoProgressTimeout)
-	c.firstBeacon.run(elapsed, lostOnlySomeNetworks, 2*BeaconEvery(t))
+	c.restored.advanceOrRestart(elapsed, networkReturned, t.NoProgressTimeout)
+	c.firstBeacon.advanceOrRestart(elapsed, lostOnlySomeNetworks, 2*BeaconEvery(t))
 	c.lacks = own.Lacks
 
 	peerIsBetter := f.Contact != InTouch && peer.recent() && peer.Ready && peer.betterThan(own.Lacks)
-	peerCouldStart := own.Movable &^ peer.Lacks &^ peer.Holds
-	c.peerBetter.run(elapsed, peerIsBetter, t.NoProgressTimeout)
-	c.peerCouldServe.run(elapsed, peerIsBetter && own.Lacks&peerCouldStart != 0, t.NoProgressTimeout)
+	peerCouldStart := own.Movable &^ peer.Lacks &^ peer.Holds // it may take them and has their network
+	givingWayHelps := peerIsBetter && own.Lacks&peerCouldStart != 0
+	c.peerBetter.advanceOrRestart(elapsed, peerIsBetter, t.NoProgressTimeout)
+	c.peerCouldServe.advanceOrRestart(elapsed, givingWayHelps, t.NoProgressTimeout)
 
 	switch {
 	case c.concession == notConceded && was.Apart() && c.peerCouldServe.running():
 		c.concession = conceded
 		c.vacantFor = 0
-	case c.concession == conceded && f.Takeover == Everything:
-		peerIsGone := f.MayTake() && !peer.recent()
+	case c.concession == conceded && f.Takeover == Everything: // the peer may have started the data
+		peerIsGone := f.MayTake() && !peer.recent() // no heartbeat, no answer for an address, and no beacon
 		c.awaitData(elapsed, peerIsGone, dataWait)
-	case c.concession == conceded:
+	case c.concession == conceded: // the peer takes no data, so it is safe to take the addresses back
 		nobodyHasAddresses := own.Holds == 0 && own.PeerAddresses == Unanswered
 		c.awaitAddresses(elapsed, nobodyHasAddresses, t.NoProgressTimeout+o.peerRideOut())
 	}
@@ -104,14 +108,16 @@ func (c *comparison) beacon(hasTakenData bool, o Observation, f Facts) Beacon {
 	wouldTakeAll := f.Takeover == Everything || f.Fencing
 	mayTakeAll := wouldTakeAll && f.Armed
 	mayTakeOver := f.Takeover == Addresses || mayTakeAll
-	// After it has taken data, its own DRBD constraint sets FailoverMayBeBlocked.
+	// FailoverMayBeBlocked is set by standby, maintenance, or a constraint that keeps DRBD on one node. A machine that
+	// has taken data has added such a constraint itself, and is not blocked by it.
 	blocked := o.Settings.FailoverMayBeBlocked && !hasTakenData
-	networkIsSteady := f.connected() && c.restored.over()
-	ready := mayTakeOver && !blocked && !f.GivesWay && f.peerIsOut() && networkIsSteady
+	networkIsSteady := f.couldServeClients() && c.restored.over()
+	ready := mayTakeOver && !blocked && !f.GivesWay && f.peerIsSilentOrIsolated() && networkIsSteady
 	return Beacon{Ready: ready, Lacks: o.Survey.Lacks, Holds: o.Survey.Holds}
 }
 
-// forFencing returns the observation by which it is decided who fences first. Worse networks count as a lost carrier.
+// forFencing returns the observation by which it is decided who fences first. Worse networks count as a lost carrier,
+// which makes a machine sit out a round, so that the better connected one survives.
 func (o Observation) forFencing(f Facts) Observation {
 	o.Survey.NoCarrier = o.Survey.NoCarrier || f.PeerBetterConnected
 	return o

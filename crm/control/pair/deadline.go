@@ -48,10 +48,10 @@ func FromDeadtime(deadtime time.Duration) Budget {
 //
 //	Wait = 2 * DetectWithin + lease.Stretch(RideOut) + GiveUp
 //
-// One DetectWithin passes until the peer is missed. The rest is the wait of [takeover.dataWait].
+// One DetectWithin passes until the peer is missed. The other is the peer's time to find out that it is cut off.
 func splitDeadline(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 	detection := 2 * t.DetectWithin
-	shortest := detection + t.DetectWithin + minStopTime
+	shortest := detection + t.DetectWithin + minStopTime // the Wait with no ride-out, and the shortest GiveUp
 	b.Wait = max(deadline, shortest)
 	longestRideOut := (b.Wait - shortest) / 11 * 9 // undoes lease.Stretch, the 11/9 margin for clock drift
 	b.RideOut = min(rideOut, longestRideOut.Truncate(rideOutGrain))
@@ -62,9 +62,9 @@ func splitDeadline(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 // Shorten fits a ride-out into the budget.
 func (b Budget) Shorten(r lease.RideOutSpec) lease.RideOutSpec {
 	switch {
-	case b.Wait == 0:
+	case b.Wait == 0: // there is no deadline
 		return r
-	case b.RideOut == 0:
+	case b.RideOut == 0: // the deadline leaves no time for one
 		return lease.RideOutSpec{}
 	}
 	r.Span = min(r.Span, b.RideOut)

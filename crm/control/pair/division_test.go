@@ -34,12 +34,12 @@ clone pings ping
 		got  ids
 		want string
 	}{
-		"covered":             {d.covered(Addresses), "db-ip nginx ping uploads web-ip"},
+		"covered":             {d.withinReach(Addresses), "db-ip nginx ping uploads web-ip"},
 		"busy data":           {unmanaged.busyData(), "db-disk"},
 		"movable":             {d.movable(Addresses, "b"), "nginx ping uploads web-ip"},
 		"movable after a ban": {read(site+"location l web-ip -inf: b").movable(Addresses, "b"), "ping uploads"},
-		"ceded":               {d.ceded(Addresses, "b"), "nginx uploads web-ip"},
-		"ceded while mounted": {read(site+"order o Mandatory: uploads postgres").ceded(Addresses, "b"), "nginx web-ip"},
+		"ceded":               {d.toStopFor(Addresses, "b"), "nginx uploads web-ip"},
+		"ceded while mounted": {read(site+"order o Mandatory: uploads postgres").toStopFor(Addresses, "b"), "nginx web-ip"},
 		"users":               {UsersOf(d.View, []string{"db-disk"}), "db-ip postgres"},
 	} {
 		if got := strings.Join(slices.Sorted(maps.Keys(c.got)), " "); got != c.want {

@@ -30,8 +30,8 @@ type absence struct {
 
 // update advances by one step, and reports whether the peer has been absent too much.
 func (p *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
-	couldTakeOver := f.Armed && !f.Withdrawn
-	if !couldTakeOver || o.PeerBoot != p.peerBoot {
+	couldTakeOver := f.Armed && !f.Withdrawn        // it has every committed change, and is not flapping itself
+	if !couldTakeOver || o.PeerBoot != p.peerBoot { // a reboot of the peer clears its record
 		*p = flapping{peerBoot: o.PeerBoot}
 		return false
 	}
@@ -39,16 +39,18 @@ func (p *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease
 	p.now += elapsed
 	if o.Contact == InTouch {
 		if p.current.isPeersFault(o) {
-			lastHeard := p.now - p.current.lasted - t.DetectWithin
+			lastHeard := p.now - p.current.lasted - t.DetectWithin // it was missed only after DetectWithin
 			p.absences = p.absences.With(lastHeard, p.now, rideOut)
 		}
 		p.current = absence{}
 	} else {
 		p.current.update(elapsed, o)
 	}
-	// The current absence does not count yet. Adding an empty one at its beginning only ages the earlier ones.
+	// The current absence does not count yet. Old ones fade only when one is added, so an empty one is added to a copy,
+	// to judge the record as it was when the current absence began.
 	began := p.now - p.current.lasted
 	excessive := p.absences.With(began, began, rideOut).Excessive(rideOut)
+	// An absence that lasts far beyond the ride-out is no further flap: the blamed peer stays away on purpose.
 	peerHasWithdrawn := excessive && p.current.lasted > t.DetectWithin+2*rideOut
 	if peerHasWithdrawn { // it returns with a clean record
 		p.absences = lease.Absences{}
@@ -58,7 +60,7 @@ func (p *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease
 
 func (a *absence) update(elapsed time.Duration, o Observation) {
 	a.lasted += elapsed
-	thirdHost := o.Survey.Neighbour
+	thirdHost := o.Survey.Neighbour // the answer of a router, unless a host is configured for this test
 	if len(o.Settings.TieBreakers) > 0 {
 		thirdHost = o.Survey.TieBreaker
 	}
@@ -68,9 +70,9 @@ func (a *absence) update(elapsed time.Duration, o Observation) {
 }
 
 // isPeersFault reports whether the peer's services were down while this machine's network worked throughout. A peer
-// that runs more than this machine, and returns as Isolated, admits that itself.
+// that runs more than this machine, and returns as Isolated (it has found its own network down), admits that itself.
 func (a absence) isPeersFault(o Observation) bool {
-	peerRunsMore := o.PeerHeartbeat.RunsServices && !o.Order.Heavier && !o.Order.Unsure
+	peerRunsMore := o.PeerHeartbeat.RunsServices && !o.Order.Heavier && !o.Order.PeerMayDisagree
 	peerAdmitsIt := peerRunsMore && o.PeerHeartbeat.State == Isolated
 	servicesWereDown := a.peerServedNobody || peerAdmitsIt
 	return servicesWereDown && a.ownNetworkWorked && !a.ownNetworkFailed
@@ -79,7 +81,7 @@ func (a absence) isPeersFault(o Observation) bool {
 // mustWithdraw reports whether this machine must withdraw because the peer reports it as flapping. It stays if each
 // machine blames the other, or if no resource would fail over.
 func (o Observation) mustWithdraw(own Assessments) bool {
-	hearsPeer := o.Contact == InTouch && !o.InTouchByGrant
+	hearsPeer := o.Contact == InTouch && !o.InTouchByGrant // not merely excused while its daemon restarts
 	isBlamed := hearsPeer && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
 	failoverIsAutomatic := o.Settings.Fencing || o.Settings.Takeover > Nothing
 	wouldFailOver := failoverIsAutomatic && !o.Settings.FailoverMayBeBlocked && o.Runs.Active > 0

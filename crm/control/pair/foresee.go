@@ -45,7 +45,7 @@ func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
 // afterDeath returns what the survivor observes once its peer is dead.
 func afterDeath(s Settings, survivor, dead Side, links int) Observation {
 	rank := func(side Side) Rank {
-		side.Runs.HasThirdHost = s.hasThirdHost(links > 1)
+		side.Runs.HasThirdHost = s.reliesOnThirdHost(links > 1)
 		side.Runs.RideOut = side.Promise.RideOut.Span
 		return side.Runs
 	}
@@ -83,6 +83,8 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 			p.Scopes = append(p.Scopes, ScopeChange{After: o.EchoAge, Scope: next})
 		}
 		scope = next
+		// PeersQuick is set while the survivor takes the quick resources, such as virtual IPs. Those then answer again,
+		// and are no longer a sign of the peer's death.
 		if hasTakenAddresses := scope.PeersQuick != 0; hasTakenAddresses {
 			o.Survey.PeerAddressesVacant = false
 		}
@@ -94,8 +96,10 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) 
 		case hasTakenAll && !o.Settings.Fencing:
 			return p
 		}
-		step = min(o.EchoAge/100, d.FenceWithin/2) // exact to a per cent, and no chance to fence is missed
-		if d.TakesIn > 0 {
+		// The steps grow with the time, so the result is exact to a per cent. But none may skip the short window in
+		// which a fencing can begin (FenceWithin).
+		step = min(o.EchoAge/100, d.FenceWithin/2)
+		if d.TakesIn > 0 { // land exactly on the takeover of data
 			step = min(step, d.TakesIn)
 		}
 	}

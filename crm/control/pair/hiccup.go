@@ -28,7 +28,8 @@ type outage struct {
 // update advances by one step from the state was to d.State. It sets d.Hiccup, and the facts RidingOut and
 // RejoinedQuietly. moved is true if a resource has changed machines.
 func (out *outage) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
-	if !was.Disconnected() { // an outage that is due to a stuck log is never quiet
+	// The two are Together in normal operation. In an outage they are Disconnected: first Apart, and then in a Meeting.
+	if !was.Disconnected() { // no outage was under way, so begin again; one due to a stuck log is never quiet
 		hasJustParted := was == Together && d.State.Disconnected()
 		*out = outage{quiet: hasJustParted && !d.Facts.LogStuck}
 		elapsed = 0
@@ -52,8 +53,9 @@ func (out *outage) update(elapsed time.Duration, was State, moved bool, o Observ
 		}
 	}
 
+	// Once an outage has raised an alert, it never becomes quiet again. The rejoin itself gets NoProgressTimeout.
 	mayRejoinInTime := d.State.wantsToMeet() && out.lasted < rideOut+t.NoProgressTimeout
-	hasConsequences := moved || d.Actions.Fence || d.Facts.Withdrawn
+	hasConsequences := moved || d.Actions.Fence || d.Facts.Withdrawn // withdrawn: it stays away on purpose
 	out.quiet = out.quiet && withinRideOut && mayRejoinInTime && !hasConsequences
 	d.Facts.RidingOut = out.quiet
 }

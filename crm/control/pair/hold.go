@@ -39,7 +39,7 @@ func Holder(configuration *cib.Element, mirror, clone string) string {
 		if location.ID() != NewHold(mirror, clone, "").ID {
 			continue
 		}
-		others := location.Path("rule", "expression")
+		others := location.Path("rule", "expression") // "#uname ne HOLDER"
 		if others != nil && others.Get("operation") == "ne" && others.Get("value") != "" {
 			return others.Get("value")
 		}
@@ -103,7 +103,7 @@ func (s Scope) RequestedHolds(before, after *cib.CIB) Holds {
 	switch {
 	case deletesHold, !restIsUnchanged:
 		return nil
-	case len(newHolds) == len(oldHolds): // only the version has changed
+	case len(newHolds) == len(oldHolds): // none was deleted and none added, so only the version has changed
 		return newHolds
 	}
 	return newHolds.without(oldHolds)
@@ -120,7 +120,7 @@ func (s Scope) Grant(all, asked Holds, v *effective.View, takeover Reach) (Holds
 		return nil, ErrNeedsPeer
 	}
 	_, promoted := s.ownPrimitives(v)
-	taken := s.movable(readDependencies(v))
+	taken := s.primitivesToTake(readDependencies(v))
 	for _, h := range asked {
 		if !h.concerns(v, promoted) && !h.concerns(v, taken) {
 			return nil, fmt.Errorf("%s may still be promoted on %s", h.Clone, s.Peer)
@@ -145,6 +145,7 @@ func (all Holds) Replay(v *effective.View, runs map[string]bool) *cib.Element {
 		configuration := root.Child("configuration")
 		constraints := configuration.Child("constraints")
 		_, configured := v.Resource(h.Clone)
+		// The two machines' holds have the same id. If both took one, that of the machine with the promoted clone wins.
 		keepsExisting := constraints.Find(h.ID) != nil && !h.concerns(v, promoted)
 		if !configured || keepsExisting {
 			continue

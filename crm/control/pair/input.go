@@ -16,9 +16,14 @@ import (
 // This file rewrites the CIB (the cluster's configuration and status) that the ordinary scheduler gets while a machine
 // is cut off from its peer, so that it plans exactly what the [Scope] allows. The rewritten CIB is never stored.
 //
-//   - The other nodes appear online and in maintenance, so their resources count as running.
-//   - A resource outside the scope is unmanaged. One that is given up to the peer is disabled.
-//   - A resource that would make the scheduler wait, or stop too much, is hidden: deleted with its history.
+// The other nodes appear online and in maintenance, so their resources count as running. Each primitive (a single
+// configured resource) is presented according to its part in the scope:
+//
+//	own       it ran here when contact was lost                 unchanged, but not newly promoted
+//	taken     this machine may take it over from the peer       unchanged
+//	given up  it must stop, because the peer takes it over      target-role=Stopped
+//	hidden    it would make the scheduler wait, or stop others  deleted, with its history
+//	the rest  it stays where it is                              is-managed=false
 
 // Input returns the CIB for the scheduler.
 func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
@@ -31,11 +36,13 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 		s.Takes, s.Vacancy = Nothing, Vacancy{}
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
+	// What must run beside a resource on another node cannot be taken. Hiding that resource also hides the constraint
+	// which says so. The resources that are hidden next are on this node, and so cause no such problem.
 	hidden := s.remoteDependents(c, d)
-	stranded := d.Colocated.From(hidden) // these need a hidden resource on their node, so they must not start
-	maps.Copy(hidden, s.localConflicts(c, d, givenUp))
+	tiedToOtherNode := d.Colocated.From(hidden)
+	maps.Copy(hidden, s.hiddenToKeepDependents(c, d, givenUp))
 
-	configuration := withoutPrimitives(s.restrictedConfiguration(c, d, givenUp, stranded), hidden)
+	configuration := withoutPrimitives(s.restrictedConfiguration(c, d, givenUp, tiedToOtherNode), hidden)
 	c = s.withRewrittenStatus(c, d.View, givenUp, hidden, now)
 	input, err := cib.FromRoot(withSection(c.Root(), configuration))
 	if err != nil {
@@ -49,15 +56,17 @@ func (s Scope) shutsDown(c *cib.CIB) bool {
 }
 
 // restrictedConfiguration returns the configuration with meta attributes and bans that keep the scheduler in the scope.
-func (s Scope) restrictedConfiguration(c *cib.CIB, d dependencies, givenUp, stranded ids) *cib.Element {
+func (s Scope) restrictedConfiguration(c *cib.CIB, d dependencies, givenUp, tiedToOtherNode ids) *cib.Element {
 	own, promoted := s.ownPrimitives(d.View)
-	taken := s.withVacated(d, d.covered(s.Takes))
+	// Taken is all that the option two-node-takeover covers, and what moves with a virtual IP that nobody answers for.
+	// The scheduler finds out by itself which of those can run here.
+	taken := s.addVacantAndLimit(d, d.withinReach(s.Takes))
 	overrides := map[string]metaAttribute{}
 	constraints := cmp.Or(c.Section("constraints"), cib.New("constraints"))
 	for _, id := range division.PrimitivesIn(d.View.Config.Resources...) {
 		r, _ := d.View.Resource(id)
 		switch { // the first case that applies wins
-		case taken[id] && !stranded[id]: // no restriction
+		case taken[id] && !tiedToOtherNode[id]: // no restriction
 		case givenUp[id]:
 			overrides[id] = metaAttribute{"target-role", "Stopped"}
 		case !own[id]:
@@ -95,11 +104,12 @@ func (s Scope) otherNodes(c *cib.CIB) []string {
 	return append([]string{s.Peer}, auxiliaries...)
 }
 
-// remoteDependents returns the resources on other nodes that depend on one here. The scheduler would wait for ever for
-// them to stop, so they are hidden from it.
+// remoteDependents returns the resources on other nodes that depend on one that runs here, or is about to. Example: a
+// backup job on the peer is ordered after a web server here. To restart the server, the scheduler would wait for ever
+// for the job to stop, so the job is hidden from it.
 func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	here, _ := s.ownPrimitives(d.View)
-	maps.Copy(here, s.movable(d))
+	maps.Copy(here, s.primitivesToTake(d))
 	dependents, there := d.Dependents.From(here), ids{}
 	for _, node := range s.otherNodes(c) {
 		maps.Copy(there, mayRun(c, d.View, node))
@@ -110,21 +120,33 @@ func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	})
 }
 
-// localConflicts returns what to hide if a resource that stays here depends on one that this machine gives up. The
-// scheduler would stop both. So the dependent is hidden until the prerequisite has stopped, and after that the
-// prerequisite is hidden.
-func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
-	own, _ := s.ownPrimitives(d.View)
-	dependents := d.Dependents.From(givenUp)
-	kept := d.Where(func(r effective.Resource) bool {
-		return own[r.ID] && dependents[r.ID] && !givenUp[r.ID] && mayHide(r)
-	})
+// hiddenToKeepDependents returns what to hide if a resource that stays here depends on one that is given up. Example:
+// postgres stays, and is ordered after web-ip, which goes. A scheduler that saw both would stop both, so it sees one:
+//
+//	while web-ip runs     postgres is hidden, and the scheduler stops web-ip alone
+//	after it has stopped  web-ip is hidden, and the scheduler manages postgres again
+func (s Scope) hiddenToKeepDependents(c *cib.CIB, d dependencies, givenUp ids) ids {
+	kept := s.keptDependents(d, givenUp)
 	switch {
-	case s.shutsDown(c):
+	case s.shutsDown(c): // the dependents must stop too
 		return nil
 	case s.stillRuns(c, d.View, givenUp):
 		return kept
 	}
+	return d.givenUpPrerequisites(kept, givenUp)
+}
+
+// keptDependents returns the primitives that stay here although they depend on one that is given up.
+func (s Scope) keptDependents(d dependencies, givenUp ids) ids {
+	own, _ := s.ownPrimitives(d.View)
+	dependents := d.Dependents.From(givenUp)
+	return d.Where(func(r effective.Resource) bool {
+		return own[r.ID] && dependents[r.ID] && !givenUp[r.ID] && mayHide(r)
+	})
+}
+
+// givenUpPrerequisites returns the given-up primitives on which the kept ones depend.
+func (d dependencies) givenUpPrerequisites(kept, givenUp ids) ids {
 	prerequisites := d.Prerequisites.From(kept)
 	return d.Where(func(r effective.Resource) bool {
 		// If the user has disabled the prerequisite, its dependents are meant to stop.

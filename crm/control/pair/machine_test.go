@@ -61,7 +61,7 @@ func TestWhoFencesWhen(t *testing.T) {
 		"the heavier one of that pair":     {order: Order{Heavier: true}, want: 5 * s},
 		"contact is back, the heavier one": {order: heavier, contact: InTouch, want: 10 * s},
 		"contact is back, the lighter one": {order: lighter, contact: InTouch, want: 15 * s},
-		"unsure of the order":              {order: Order{Unsure: true, GoesFirst: true}, want: 30 * s},
+		"unsure of the order":              {order: Order{PeerMayDisagree: true, GoesFirst: true}, want: 30 * s},
 	} {
 		for _, n := range eitherName {
 			got := after(n, func(o *Observation) {
@@ -147,13 +147,13 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 			}
 		}
 		a, b := detectors[0].order(eitherName[0]), detectors[1].order(eitherName[1])
-		if a.Unsure == b.Unsure && a.GoesFirst == b.GoesFirst {
+		if a.PeerMayDisagree == b.PeerMayDisagree && a.GoesFirst == b.GoesFirst {
 			t.Fatalf("both have the same turn: %+v", detectors)
 		}
-		if !a.Unsure && !b.Unsure {
+		if !a.PeerMayDisagree && !b.PeerMayDisagree {
 			sure++
 		}
-		if !a.Unsure && a.RideOut > b.RideOut || !b.Unsure && b.RideOut > a.RideOut {
+		if !a.PeerMayDisagree && a.RideOut > b.RideOut || !b.PeerMayDisagree && b.RideOut > a.RideOut {
 			t.Fatalf("one that is sure begins later than the other expects: %+v", detectors)
 		}
 	}

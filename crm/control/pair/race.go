@@ -13,6 +13,10 @@ import (
 //	contact is lost | ride-out | first machine's turn | second machine's turn | first machine's turn | ...
 //
 // The ride-out is a grace period in which the peer may return (rule P15). A round is one turn of each machine.
+// An attempt may begin only in the opening, the first part of a turn.
+//
+// All this is safe only if both count from the same moment, and agree on the order. A machine that cannot be sure of
+// that (Order.PeerMayDisagree) leaves the first rounds to its peer.
 
 // race is a machine's progress through the turns, from the loss of contact until the two share a log again.
 type race struct {
@@ -44,7 +48,8 @@ type race struct {
 	lastPause   time.Duration // its length
 }
 
-// newRace returns a race that has not begun. From OneWay, only full contact is an improvement that starts the hold-off.
+// newRace returns a race that has not begun. lastContact starts in the middle of Silent < OneWay < InTouch: a peer that
+// is still heard just after the parting is then no improvement, and only full contact starts the hold-off.
 func newRace() race { return race{lastContact: OneWay} }
 
 // step reports whether an attempt to fence should be running. allowed is true if only the timetable could forbid it.
@@ -58,16 +63,17 @@ func (r *race) step(elapsed time.Duration, allowed bool, o Observation, timing l
 	// A peer that was heard briefly may or may not have been in touch, and restarted its count.
 	peerMayHaveRestartedCount := r.heardBriefly && o.Contact == Silent
 	if r.noticedLate || peerMayHaveRestartedCount {
-		o.Order.Unsure = true
+		o.Order.PeerMayDisagree = true
 	}
 	r.turnLeft = r.remainingInTurn(t, rideOutLeft, phase, o)
 
+	// The probes of the network must be in, because they decide who may use the first turn. Fencings never overlap.
 	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
 	isOwnTurn := r.turnLeft > 0 && t.mayBegin(phase, o.Order)
 	switch { // the first case that applies wins
 	case !allowed, r.holdOff.running():
 		r.attemptRuns, r.allowedFor = false, 0
-	case r.attemptRuns, !ready: // nothing changes
+	case r.attemptRuns, !ready: // an attempt that runs goes on, and no new one begins
 	case r.ridingOut:
 		r.attemptRuns = t.mayFenceEarly(rideOutLeft, r.fencingWasOrdered, o)
 	default:
@@ -95,23 +101,25 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 	}
 	inRideOut := min(elapsed, max(0, rideOut-r.rideOutUsed)) // the part of elapsed that the ride-out takes
 	r.rideOutUsed += inRideOut
-	r.allowedFor = min(r.allowedFor+elapsed-inRideOut, unsureRounds*t.round())
+	r.allowedFor = min(r.allowedFor+elapsed-inRideOut, unsureRounds*t.round()) // no head start is longer
 	r.phase = (r.phase + elapsed) % t.cycle()
-	if o.Order.Unsure { // the peer may be unsure too, and go by another ride-out, so neither shifts its turns by one
+	// The peer may be unsure of the order too, and go by another ride-out. So neither delays its timetable then.
+	if o.Order.PeerMayDisagree {
 		return rideOut - r.rideOutUsed, r.phase
 	}
-	return rideOut - r.rideOutUsed, t.shifted(r.phase, rideOut)
+	return rideOut - r.rideOutUsed, t.shifted(r.phase, rideOut) // the first turn begins after the ride-out
 }
 
 // restartCount starts the timetable at a loss of contact, and finds out whether the peer has started it long before.
 // That is so if this machine was paused, or has excused the silence of a peer whose daemon had already restarted.
 func (r *race) restartCount(o Observation, timing lease.Timing) {
+	// EchoAge is the age of the newest heartbeat that the peer has confirmed. A pause shows as an excessive age.
 	lastHeardLongAgo := o.EchoAge != noEcho && o.EchoAge > o.noticeDeadline(timing)
 	// A brief contact does not renew EchoAge. But if all steps since have been short, there was no pause.
 	stepsWereShort := r.contactWasLost && r.longestStep <= o.Settings.turns(timing).opening
 	wasAwake := r.justRejoined || stepsWereShort
 	wasPaused := o.Order.RideOut > 0 && lastHeardLongAgo && !wasAwake
-	r.noticedLate = wasPaused || o.LeftoverGrant
+	r.noticedLate = wasPaused || o.LeftoverGrant // the latter: it has excused a peer that had already restarted
 	r.contactWasLost = true
 	r.phase, r.allowedFor, r.rideOutUsed = 0, 0, 0
 }
@@ -129,7 +137,7 @@ func (r *race) followNetwork(elapsed time.Duration, o Observation, timing lease.
 		r.heardBriefly = o.Contact == OneWay
 		r.fencingWasOrdered = false
 	}
-	r.holdOff.run(elapsed, contactImproved || carrierReturned, timing.NoProgressTimeout)
+	r.holdOff.advanceOrRestart(elapsed, contactImproved || carrierReturned, timing.NoProgressTimeout)
 	r.lastContact, r.hadNoCarrier = o.Contact, o.Survey.NoCarrier
 }
 
@@ -144,14 +152,14 @@ func (r *race) pauseAfterAttempt(elapsed time.Duration, o Observation) {
 		r.attemptRuns = false
 		r.lastPause = min(max(2*r.lastPause, shortestPause), longestPause)
 	}
-	r.pause.run(elapsed, o.AttemptEnded, r.lastPause)
+	r.pause.advanceOrRestart(elapsed, o.AttemptEnded, r.lastPause)
 }
 
 // remainingInTurn returns for how much longer a fence agent may run here; 0 outside this machine's turns.
 func (r *race) remainingInTurn(t turns, rideOutLeft, phase time.Duration, o Observation) time.Duration {
 	switch {
 	case r.peerFencesNobody:
-		return horizon // no limit
+		return horizon // a day, which stands for no limit
 	case r.ridingOut:
 		return t.remainingBeforeFirstTurn(rideOutLeft, o.Order)
 	case o.Survey.NoCarrier: // it serves nobody, so it does not get the longer turns that a slow device needs
@@ -172,8 +180,9 @@ func (t turns) mayFenceEarly(rideOutLeft time.Duration, wasOrdered bool, o Obser
 	deviceIsCredible := o.Order.GoesFirst || o.Power.SelfOn
 	reportedOff := o.Power.PeerOff && deviceIsCredible
 	hasReason := reportedOff || wasOrdered
+	// The second machine's agent must have its usual time, and still end before the first machine's turn.
 	endsBeforePeersTurn := o.Order.GoesFirst || rideOutLeft > t.ownLength-t.opening
-	return peerSilent && hasReason && endsBeforePeersTurn && !o.Order.Unsure
+	return peerSilent && hasReason && endsBeforePeersTurn && !o.Order.PeerMayDisagree
 }
 
 // unsureRounds is how many rounds a machine sits out if it is unsure of the order: more than any other head start.
@@ -181,14 +190,15 @@ const unsureRounds = 3
 
 // peersHeadStart is how long this machine leaves the fencing to its peer, so that the more useful one survives.
 func (t turns) peersHeadStart(o Observation) (wait time.Duration) {
-	if o.Order.Unsure {
+	if o.Order.PeerMayDisagree {
 		return unsureRounds * t.round()
 	}
+	// The machine that runs more (Heavier) should survive a cut link, so the other goes first only on signs of death.
 	mayUseFirstTurn := o.Order.Heavier || o.peerSeemsDead()
 	if !mayUseFirstTurn {
 		wait += t.peerLength
 	}
-	if o.Survey.NoCarrier {
+	if o.Survey.NoCarrier { // it could serve nobody, so it sits out a round
 		wait += t.round()
 	}
 	return wait

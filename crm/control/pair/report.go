@@ -53,7 +53,7 @@ func (r Report) Shown() string {
 		return ShownTogether
 	case s == Newcomer && r.Facts.Contact == InTouch, s == Listening && !r.Facts.PeerMissing():
 		return ShownJoining
-	case s.Sole():
+	case s.Sole(): // it has had proof that the peer is off
 		return ShownAlone
 	case s == Provisional && !r.Facts.RidingOut:
 		return ShownProvisional
@@ -86,18 +86,18 @@ func (r Report) ShouldAlert(before Decision) bool {
 		return false
 	case before.Facts.RidingOut && r.State.Apart(): // the grace period is over: alert unless the two are rejoining
 		return r.Facts.Contact != InTouch || r.Facts.MeetResult == Unreached
-	case r.State == was:
+	case r.State == was: // alert only when a machine that has booted begins to miss its peer
 		hasBooted := was == Newcomer || was == Listening
 		return hasBooted && r.Facts.PeerMissing() && !before.Facts.PeerMissing()
 	}
-	switch r.State {
-	case Waiting:
+	switch r.State { // it has just entered this state
+	case Waiting: // it has lost the peer; a relapse from an attempt to rejoin has been reported before
 		return was == Together
-	case Isolated, Yielded, Provisional, Overruled, Removed:
+	case Isolated, Yielded, Provisional, Overruled, Removed: // it stops resources, or takes some over without proof
 		return true
-	case Alone:
+	case Alone: // it has just got proof that the peer is off, or has stopped waiting for it after a boot
 		return was == Proven || before.Facts.PeerMissing()
-	case Together:
+	case Together: // the peer is back
 		reportsRejoin := was == Meeting && r.Node < r.Peer // both come from Meeting, but only one reports it
 		return was == Alone || reportsRejoin
 	}
@@ -120,9 +120,9 @@ func (r Report) Replaced() bool {
 	switch r.State {
 	case Removed:
 		return true
-	case Overruled:
+	case Overruled: // the peer's log has won, and the peer is still heard
 		return r.Facts.Contact != Silent
-	case Listening:
+	case Listening: // this machine has booted, and finds the peer serving in another cluster
 		return r.Facts.peerServesElsewhere()
 	}
 	return false
@@ -139,7 +139,7 @@ func (r Report) PeerKeepsServices() bool {
 // ResolvesByItself reports whether a machine that waits will go on without a person.
 func (r Report) ResolvesByItself() bool {
 	f := r.Facts
-	if f.Stops == StopFailed && !f.Fencing {
+	if f.Stops == StopFailed && !f.Fencing { // only a fencing would get past a failed stop
 		return false
 	}
 	takesMoreAfterRideOut := r.State == Provisional && f.Limit.OnlyQuick && f.MayTake()

@@ -6,8 +6,9 @@ package pair
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64
-	// Splits counts the reunions before which both machines had been acting independently. A return after a reboot is
-	// no split.
+	// Splits counts the reunions before which both machines may have served: the peer went on by itself while this
+	// daemon was at work too. This one need not have noticed the parting, as when it was paused. A daemon that starts,
+	// and at once finds a peer that has worked alone, has served nothing, so that is no split.
 	Splits uint64
 
 	hasWorked bool // this daemon has finished starting: it has worked with its peer or without it
@@ -21,12 +22,16 @@ type Reunions struct {
 // After returns the counts after a decision.
 func (r Reunions) After(d Decision) Reunions {
 	f := d.Facts
+	// The peer works without this machine (Apart), or has just done so: it is now negotiating the rejoin (Meeting), or
+	// discarding the log that it wrote meanwhile (Overruled).
 	peerStateIsSolo := f.PeerState.Apart() || f.PeerState == Meeting || f.PeerState == Overruled
 	peerWorksSolo := f.Contact != Silent && peerStateIsSolo
 	together := d.State == Together && f.peerIs(Together)
+	// A machine becomes Alone when it has proof that the peer is off, such as a fencing. That ends a separation only if
+	// there was one, which there is not after an orderly shutdown, and only if no heartbeat contradicts the proof.
 	peerWasProvenOff := d.State == Alone && r.workedCutOff && !peerWorksSolo
 	switch {
-	case d.State == Unpaired: // nothing changes
+	case d.State == Unpaired: // the cluster is no pair, so nothing changes
 	case together && r.wereSeparate, peerWasProvenOff:
 		next := Reunions{All: r.All + 1, Splits: r.Splits, hasWorked: true}
 		if r.peerWorkedSolo && r.hasWorked {
@@ -35,7 +40,7 @@ func (r Reunions) After(d Decision) Reunions {
 		return next
 	case together:
 		r.hasWorked = true
-	default:
+	default: // the two are separate: note what each does meanwhile
 		r.wereSeparate = true
 		r.workedCutOff = r.workedCutOff || d.State.Apart()
 		r.hasWorked = r.hasWorked || r.workedCutOff || d.State == Alone

@@ -21,14 +21,18 @@ func (o Observation) contactTimeout(t lease.Timing) time.Duration {
 // takeover of data. This machine excuses the peer's silence for a while, but the peer's new daemon cannot know for how
 // long.
 func (o Observation) peerMayBeCountingDown() bool {
+	peerIsExcused := o.InTouchByGrant // it is silent, and counts as in touch only because of its announcement
 	// Without a third host to ping, this machine could not find out that it is cut off.
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
-	return o.InTouchByGrant && o.Settings.Takeover == Everything && tieBreakerWorks
+	return peerIsExcused && o.Settings.Takeover == Everything && tieBreakerWorks
 }
 
-// ownRideOutLeft returns how much longer a machine that must give up its resources may keep the costly ones. It uses
-// the shorter of the two machines' ride-outs, because the peer may not have learned this machine's yet. It counts from
-// the last heartbeat that the peer has echoed, because the peer's wait began after that.
+// ownRideOutLeft returns how much longer a machine that must give up its resources may keep the costly ones. It must be
+// done before the peer's wait ends. So it uses the shorter of the two ride-outs, because the peer may not have learned
+// this machine's yet, and it counts from the last heartbeat that the peer has echoed (confirmed):
+//
+//	this machine  sends it | DetectWithin | shorter ride-out | gives up
+//	the peer        hears it | DetectWithin | longer ride-out, stretched | takes over
 func (o Observation) ownRideOutLeft(t lease.Timing) time.Duration {
 	span := min(o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut)
 	if span == 0 {
@@ -51,12 +55,12 @@ type RideOutCap struct {
 
 // rideOutCap returns the cap of a machine that gives up its data, or may have to.
 func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideOutCap {
-	peerMayMissUs := o.EchoAge > o.contactTimeout(t) || o.peerMayBeCountingDown()
-	mayBeCutOff := peerMayMissUs && !o.Survey.done() // the network has not been probed yet
+	peerMayMissUs := o.EchoAge > o.contactTimeout(t) || o.peerMayBeCountingDown() // it may have begun its wait
+	mayBeCutOff := peerMayMissUs && !o.Survey.done()                              // the network has not been probed yet
 	switch {
 	case o.Settings.Takeover != Everything: // the peer takes no data
 		return RideOutCap{}
-	case s.givesUp(), mayBeCutOff:
+	case s.givesUp(), mayBeCutOff: // it has lost its network or has yielded to the peer, or may be about to
 		return RideOutCap{Set: true, In: o.ownRideOutLeft(t)}
 	case solo.active: // it serves without its peer, and has a ride-out that counts from its last answered ping
 		return RideOutCap{Set: true, In: max(o.ownRideOutLeft(t), time.Duration(solo.left))}
@@ -66,15 +70,15 @@ func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideO
 
 // diskStall tracks a period in which writes hang on either machine.
 type diskStall struct {
-	recovery countdown // runs while a write hangs, and while the log may need to work again
-	lasted   time.Duration
+	recovery countdown     // runs while a write hangs, and while the log may need to work again
+	lasted   time.Duration // the time since the first write hung
 }
 
-// tolerated advances by one step, and reports whether the log is stuck because of a hanging disk that may still
-// recover.
-func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
+// update advances by one step, and reports whether the two should keep waiting for a hanging disk, instead of parting
+// because the log is stuck. Without a ride-out they never wait.
+func (s *diskStall) update(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
 	hangs := o.eitherDiskHangs(t)
-	s.recovery.run(elapsed, hangs, t.NoProgressTimeout)
+	s.recovery.advanceOrRestart(elapsed, hangs, t.NoProgressTimeout)
 	s.lasted += elapsed
 	hasRecovered := logWorks && !hangs
 	if hasRecovered || s.recovery.over() {

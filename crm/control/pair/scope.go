@@ -20,7 +20,12 @@ import (
 //
 //	what it ran when the branch began + what it takes over without proof - what it must give up to the peer
 //
-// A primitive is one configured resource. It runs as one instance, or as several if it is cloned.
+// Example: the link between a and b is cut, and two-node-takeover is "addresses". a runs a database and a web address,
+// and reaches no other host either. So a keeps the database (Own) and stops the address (GivesUp), and b starts the
+// address (Takes).
+//
+// A primitive is one configured resource. It runs as one instance, or as several if it is cloned. A [Reach] is a range
+// of primitives: Nothing, Addresses (virtual IPs and all else that holds no shared data), or Everything.
 
 // Scope is what a machine on a branch may run. [State.Scope] gives it for each decision. When it has changed, apply
 // [Scope.Take] to the branch. Plan from [Scope.Input], and ask [Scope.Allows] before each operation.
@@ -30,7 +35,9 @@ type Scope struct {
 	Takes      Reach           // what it may start in addition to Own
 	GivesUp    Reach           // what it must stop although it is in Own
 	Contested  bool            // another host answers for one of its addresses, so it gives up all its addresses
-	Vacancy    Vacancy         // free addresses that it may run whatever Takes and GivesUp say (rule P25)
+	// Vacancy names virtual IPs that nobody answers for any more, although the peer lives and answers for others. This
+	// machine may run them, and what goes with them, whatever Takes and GivesUp say (rule P25).
+	Vacancy Vacancy
 	Limit
 }
 
@@ -49,16 +56,18 @@ func (s Scope) Equal(other Scope) bool {
 // stop its data resources.
 func (s State) Scope(previous Scope, f Facts, dataWaitOver bool) Scope {
 	next := Scope{Self: previous.Self, Peer: previous.Peer, Own: previous.Own, Limit: f.Limit}
+	// Provisional is the state in which a machine takes over without proof. Armed means that it has every committed
+	// change.
 	switch {
 	case s == Provisional && f.Armed && dataWaitOver:
 		next.Takes = f.Takeover
 	case s == Provisional: // no data: the peer may still be stopping it or, if this one is not armed, have newer data
 		next.Takes = min(f.Takeover, Addresses)
-	case s.givesUp():
+	case s.givesUp(): // it has lost its network, or has yielded to the peer
 		next.GivesUp = f.Takeover
-		next.Contested = previous.Contested || f.LostAddressConflict
+		next.Contested = previous.Contested || f.LostAddressConflict // it stays set when the conflict is over
 	}
-	if s.takesVacant(f.Takeover) {
+	if s.mayTakeVacantAddresses(f.Takeover) {
 		next.Vacancy = f.Vacancy
 	}
 	return next
@@ -77,16 +86,16 @@ func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	wasPromoted, isOwn := s.Own[op.Instance]
 	restartsOwn := isOwn && op.Action == resources.ActionStart
 	promotesOwn := wasPromoted && op.Action == resources.ActionPromote
-	return s.takesOver(v, r) || restartsOwn || promotesOwn
+	return s.mayTakeOver(v, r) || restartsOwn || promotesOwn
 }
 
-// takesOver reports whether this machine may run a primitive that it did not have.
-func (s Scope) takesOver(v *effective.View, r effective.Resource) bool {
-	inReach := s.Takes.Covers(v, r)
-	if !inReach && s.Vacancy.any() {
-		inReach = readDependencies(v).vacated(s.Vacancy, s.Self)[r.ID]
+// mayTakeOver reports whether this machine may run a primitive that it did not have.
+func (s Scope) mayTakeOver(v *effective.View, r effective.Resource) bool {
+	allowed := s.Takes.Covers(v, r)
+	if !allowed && s.Vacancy.any() { // it may still move with an address that nobody answers for
+		allowed = readDependencies(v).movableWithVacant(s.Vacancy, s.Self)[r.ID]
 	}
-	return inReach && s.applyLimit(v, ids{r.ID: true})[r.ID]
+	return allowed && s.applyLimit(v, ids{r.ID: true})[r.ID]
 }
 
 // MustStop reports whether an instance is given up.
@@ -95,19 +104,19 @@ func (s Scope) MustStop(v *effective.View, instance string) bool {
 	return configured && s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]
 }
 
-// Taken lists the instances that the peer may run according to the CIB, and that this machine takes.
-func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
-	movable := s.movable(readDependencies(v))
+// takenFromPeer lists the instances that the peer may run according to the CIB, and that this machine takes.
+func (s Scope) takenFromPeer(c *cib.CIB, v *effective.View) []string {
+	toTake := s.primitivesToTake(readDependencies(v))
 	return slices.DeleteFunc(command.RecordOf(c, s.Peer).MayRun(), func(id string) bool {
 		r, configured := v.Resource(id)
-		return !configured || !movable[r.ID]
+		return !configured || !toTake[r.ID]
 	})
 }
 
-// Take returns the log entry that records the instances of [Scope.Taken] as stopped on the peer, so that the scheduler
+// Take returns the log entry that records the instances of takenFromPeer as stopped on the peer, so that the scheduler
 // starts them here.
 func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
-	taken := controller.Silenced{Node: s.Peer, Resources: s.Taken(c, effective.Read(c.Root(), now))}
+	taken := controller.Silenced{Node: s.Peer, Resources: s.takenFromPeer(c, effective.Read(c.Root(), now))}
 	stops := controller.Entries(taken, command.OwnEntry("", s.Self, now))[0] // one entry has all the stops
 	for i := range stops.Results {
 		stops.Results[i].Reason = "assumed to be stopped; two-node-takeover allows this without proof"
@@ -129,24 +138,29 @@ func (s Scope) TakeAgain(c *cib.CIB, takeover Reach, now time.Time) command.Entr
 	return stops
 }
 
-// movable returns the primitives that this machine takes.
-func (s Scope) movable(d dependencies) ids { return s.withVacated(d, d.movable(s.Takes, s.Self)) }
+// primitivesToTake returns what this machine starts in the peer's place. That is what Takes covers, except for what
+// cannot run here because it is banned, or must run beside something that stays on the peer.
+func (s Scope) primitivesToTake(d dependencies) ids {
+	return s.addVacantAndLimit(d, d.movable(s.Takes, s.Self))
+}
 
-// withVacated adds to a set the primitives that may move with a free address (rule P25), and applies the Limit.
-func (s Scope) withVacated(d dependencies, primitives ids) ids {
-	maps.Copy(primitives, d.vacated(s.Vacancy, s.Self))
+// addVacantAndLimit adds to a set the vacant addresses and what moves with them (rule P25), and applies the Limit.
+func (s Scope) addVacantAndLimit(d dependencies, primitives ids) ids {
+	maps.Copy(primitives, d.movableWithVacant(s.Vacancy, s.Self))
 	return s.applyLimit(d.View, primitives)
 }
 
-// givenUp returns the primitives that must not run here: those that it leaves to the peer, and contested addresses.
-// What it has taken with a free address is exempt.
+// givenUp returns the primitives that must not run here: those that the peer is going to start, and contested
+// addresses, which the peer need not be able to start. Both reasons lapse for an address that has become vacant,
+// because nobody else runs it then.
 func (s Scope) givenUp(d dependencies) ids {
-	ceded, vacated := d.ceded(s.GivesUp, s.Peer), d.vacated(s.Vacancy, s.Self)
+	peerStarts := d.toStopFor(s.GivesUp, s.Peer)
+	takenAsVacant := d.movableWithVacant(s.Vacancy, s.Self)
 	givenUp := d.Where(func(r effective.Resource) bool {
-		leftToPeer := ceded[r.ID] && !vacated[r.ID]
-		contested := s.Contested && risk.Of(r.Agent()) == risk.Address && s.GivesUp.Covers(d.View, r)
-		mustRelease := contested && !s.Vacancy.Vacant.Has(r.ID)
-		return leftToPeer || mustRelease
+		leftToPeer := peerStarts[r.ID] && !takenAsVacant[r.ID]
+		isContestedAddress := s.Contested && risk.Of(r.Agent()) == risk.Address && s.GivesUp.Covers(d.View, r)
+		mayAnswerTwice := isContestedAddress && !s.Vacancy.Vacant.Has(r.ID)
+		return leftToPeer || mayAnswerTwice
 	})
 	return s.applyLimit(d.View, givenUp)
 }
@@ -158,7 +172,7 @@ func (s Scope) applyLimit(v *effective.View, primitives ids) ids {
 		return primitives
 	}
 	quick := division.RideOut(v, division.Pair).Quick
-	isTaking := s.GivesUp == Nothing
+	isTaking := s.GivesUp == Nothing // otherwise the set is what it gives up, and stopping needs no agreement
 	peerDisagrees := isTaking && quick.Digest() != s.PeersQuick
 	maps.DeleteFunc(primitives, func(id string, _ bool) bool { return peerDisagrees || !quick.Has(id) })
 	return primitives
@@ -186,13 +200,13 @@ func (r Reach) Covers(v *effective.View, rsc effective.Resource) bool {
 	switch r {
 	case Everything:
 		return managed(v, rsc)
-	case Addresses:
+	case Addresses: // not only virtual IPs: all that can run twice without destroying data
 		return !risk.MayShareData(v, rsc) && managed(v, rsc)
 	}
 	return false
 }
 
-// LeavesOut reports whether a managed primitive is beyond a reach.
+// LeavesOut reports whether any managed primitive is beyond a reach.
 func (r Reach) LeavesOut(v *effective.View) bool {
 	return slices.ContainsFunc(v.Resources(), func(rsc effective.Resource) bool {
 		return rsc.Kind == model.Primitive && managed(v, rsc) && !r.Covers(v, rsc)

@@ -63,7 +63,7 @@ func (r Report) sentenceFormat() string {
 		return "%[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s, " +
 			"which has the newer cluster state. " +
 			"Either each has been running without the other, or %[1]s was restored from a snapshot."
-	case state == Isolated, state == Waiting && f.cutOff():
+	case state == Isolated, state == Waiting && f.reachesNobody():
 		return r.cutOffFormat()
 	}
 	return r.waitingFormat()

@@ -18,9 +18,9 @@ import (
 type Reach uint8
 
 const (
-	Nothing   Reach = iota
-	Addresses       // virtual IPs, and the resources that hold no shared data
-	Everything
+	Nothing    Reach = iota // "fenced": all waits for proof
+	Addresses               // virtual IPs, and the resources that hold no shared data
+	Everything              // also shared data, at the risk of running it on both machines
 )
 
 var reachNames = [...]string{"fenced", "addresses", "everything"}

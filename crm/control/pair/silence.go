@@ -29,8 +29,9 @@ func (last Silence) Next(peer, thirdHost Answer, theirs PeersView) Silence {
 	switch {
 	case peer == Answered:
 		return Heard
-	case thirdHost == Unanswered && theirs.ThirdHost == Answered:
+	case thirdHost == Unanswered && theirs.ThirdHost == Answered: // the network works for the peer only
 		return CutOff
+	// The NIC was down, and the peer, which now has the address there, still does not answer on it.
 	case last != Heard && peer == Unanswered && theirs.Holds:
 		return Unproven
 	}

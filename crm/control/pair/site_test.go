@@ -240,7 +240,7 @@ func (s *site) observe(i int) Observation {
 	}
 	o.Order = o.order(me.sent.Rank, o.PeerHeartbeat.Rank)
 	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Rank, o.PeerHeartbeat.Rank) {
-		o.Order = Order{Unsure: true, GoesFirst: o.hasLowerName(), RideOut: o.Order.RideOut}
+		o.Order = Order{PeerMayDisagree: true, GoesFirst: o.hasLowerName(), RideOut: o.Order.RideOut}
 	}
 	o.Runs.HasAddress = me.runs[address]
 	for _, runs := range me.runs {

@@ -6,7 +6,9 @@ import "time"
 // snapshot, or its peer may have gone on without it. The pair's own decisions do not depend on that; the agent drbd
 // acts on it.
 
-// StaleWatch follows the heartbeats. Make it with [NewStaleWatch].
+// StaleWatch follows the heartbeats, each of which has a Stamp that grows, and echoes the newest stamp that its sender
+// has received. It detects two things: a rollback (the peer remembers more of this machine than it does itself), and a
+// pause after which the peer has not answered yet. Make it with [NewStaleWatch].
 type StaleWatch struct {
 	startIndex  uint64        // the last index of the log when the daemon started; 0 once it has been compared
 	beforePause Stamp         // the last heartbeat sent before a pause; zero once a later one is echoed
@@ -25,6 +27,7 @@ func (w *StaleWatch) Hear(sent Stamp, peer Heartbeat) (rolledBack bool) {
 	// The peer remembers log entries or heartbeats of this machine that this machine does not.
 	lostEntries := w.startIndex != 0 && w.startIndex < peer.History.Shared
 	lostHeartbeats := sent != (Stamp{}) && sent.before(peer.Echo) // its memory was restored too
+	// Only the first heartbeat can be compared with it, because the shared log grows afterwards.
 	w.startIndex = 0
 	return lostEntries || lostHeartbeats
 }
@@ -34,7 +37,7 @@ const longPause = 5 * time.Second
 
 // Resume notes a pause of this machine if the last step was long ago. sent is this machine's last heartbeat.
 func (w *StaleWatch) Resume(now, elapsed time.Duration, sent Stamp) {
-	if elapsed > longPause && w.beforePause == (Stamp{}) {
+	if elapsed > longPause && w.beforePause == (Stamp{}) { // of several pauses, the first counts
 		w.pausedAt, w.beforePause = now-elapsed, sent
 	}
 }

@@ -15,7 +15,7 @@ func TestHowLongStopsPutOffTheFencing(t *testing.T) {
 		o.PeerHeartbeat.Stops = Stopping
 		o.PeerPromise.GiveUp = 100 * time.Second
 		var waited time.Duration
-		for waited < time.Hour && s.tolerated(time.Second, o, lease.Timing{NoProgressTimeout: 6 * time.Second}) {
+		for waited < time.Hour && s.update(time.Second, o, lease.Timing{NoProgressTimeout: 6 * time.Second}) {
 			waited += time.Second
 			if waited == 20*time.Second {
 				o.PeerHeartbeat.Stops = then

@@ -17,6 +17,9 @@ import (
 // Quick resources, such as a lone virtual IP, are cheap to move. The ride-out is a grace period in which contact may
 // return. A machine concludes that it is cut off when no tie-breaker, a configured third host, answers its pings.
 // Timing.DetectWithin is the time in which a silent peer is noticed. Timing.NoProgressTimeout is some seconds longer.
+//
+// o.Promise and o.PeerPromise are what each machine has recorded in the shared log: its ride-out, and GiveUp, the
+// longest that it needs to stop its resources. A machine that takes over is in the state Provisional.
 
 // takeover has those timers. [Machine.Step] calls its methods once in each step, in the order of this file.
 type takeover struct {
@@ -31,9 +34,9 @@ type takeover struct {
 	extraStopTime time.Duration // the extra time that the peer needs to stop what this machine had given up to it
 	dataWaitOver  bool          // it may take data
 
-	peerOutFor time.Duration // for how long the peer has been silent or isolated
-	takesAll   bool          // the ride-out is over, so it takes more than the quick resources
-	givesUpAll bool          // the ride-out is over, so it gives up more than the quick resources
+	peerOutFor         time.Duration // for how long the peer has been silent or isolated
+	takesBeyondQuick   bool          // the ride-out is over, so it takes more than the quick resources
+	givesUpBeyondQuick bool          // the ride-out is over, so it gives up more than the quick resources
 
 	killIsScheduled bool      // untilKill has been started
 	untilKill       countdown // runs until it kills what has not stopped
@@ -44,15 +47,16 @@ type takeover struct {
 func (k *takeover) debounceSurvey(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	survey := o.Survey
 	if !survey.done() { // the probes are not running, so all that was concluded from them is forgotten
-		*k = takeover{extraStopTime: k.extraStopTime, peerOutFor: k.peerOutFor}
+		*k = takeover{extraStopTime: k.extraStopTime, peerOutFor: k.peerOutFor} // these two do not rest on probes
 	}
-	k.tieBreakerDown.run(elapsed, survey.TieBreaker == Unanswered || f.Withdrawn, t.NoProgressTimeout)
-	k.neighbourDown.run(elapsed, survey.Neighbour == Unanswered, t.NoProgressTimeout)
-	k.carrierDown.run(elapsed, survey.NoCarrier, t.NoProgressTimeout)
+	tieBreakerIsDown := survey.TieBreaker == Unanswered || f.Withdrawn // a withdrawn machine acts as if it were
+	k.tieBreakerDown.advanceOrRestart(elapsed, tieBreakerIsDown, t.NoProgressTimeout)
+	k.neighbourDown.advanceOrRestart(elapsed, survey.Neighbour == Unanswered, t.NoProgressTimeout)
+	k.carrierDown.advanceOrRestart(elapsed, survey.NoCarrier, t.NoProgressTimeout)
 	switch {
 	case k.tieBreakerDown.running():
 		survey.TieBreaker = Unanswered
-	case len(o.Settings.TieBreakers) == 0:
+	case len(o.Settings.TieBreakers) == 0: // without a tie-breaker, a machine assumes that its network works
 		survey.TieBreaker = Answered
 	}
 	if k.neighbourDown.running() {
@@ -72,6 +76,7 @@ func (k *takeover) debounceSurvey(elapsed time.Duration, o Observation, f *Facts
 // mayKeepServices reports whether a machine that reaches no tie-breaker may go on serving. It may unless the
 // tie-breaker fell silent together with the peer, as it would if this machine's own cable were cut (rule P14).
 func (k *takeover) mayKeepServices(o Observation) bool {
+	// The tie-breaker itself has failed if it outlasted the peer, or if the peer could not reach it either.
 	faultIsElsewhere := k.answeredSincePeerLeft || o.PeerHeartbeat.NoTieBreaker
 	switch o.Settings.Takeover {
 	case Addresses:
@@ -86,10 +91,10 @@ func (k *takeover) mayKeepServices(o Observation) bool {
 // claimWait is the time for another host to notice that both answer for an address, and to release it.
 func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
 
-// losesConflict reports whether this machine must release an address that another host answers for too. The machine
-// with the higher name does so at once, and the other only if that has not helped. One that has taken data, and could
-// serve it, waits longest.
-func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
+// updateAddressConflict advances by one step, and reports whether this machine must release an address that another
+// host answers for too. The machine with the higher name does so at once, and the other only if that has not helped.
+// One that has taken data, and that clients could reach, waits longest.
+func (k *takeover) updateAddressConflict(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
 	var wait time.Duration
 	if o.hasLowerName() {
 		wait += claimWait(t)
@@ -98,7 +103,8 @@ func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observ
 	if tookData && r == Reachable {
 		wait += 2 * claimWait(t)
 	}
-	k.untilRelease.run(elapsed, !o.Survey.OwnAddressClaimed, wait)
+	noConflict := !o.Survey.OwnAddressClaimed // the wait stays whole until a conflict begins
+	k.untilRelease.advanceOrRestart(elapsed, noConflict, wait)
 	return o.Survey.OwnAddressClaimed && k.untilRelease.over()
 }
 
@@ -116,7 +122,7 @@ func (k *takeover) waitForData(elapsed time.Duration, s State, f Facts, o Observ
 	} else {
 		k.mayTakeFor = 0
 	}
-	hasWaited := k.dataWaitOver || k.mayTakeFor == wait
+	hasWaited := k.dataWaitOver || k.mayTakeFor == wait // it stays over, because the data may run here now
 	k.dataWaitOver = s == Provisional && hasWaited
 }
 
@@ -125,27 +131,28 @@ func (k *takeover) dataWait(o Observation, t lease.Timing) time.Duration {
 	return t.DetectWithin + o.peerRideOut() + o.PeerPromise.GiveUp + k.extraStopTime
 }
 
-// limit restricts what is taken or given up to the quick resources until the ride-out is over (rule P17).
-func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
-	if s.Apart() && f.peerIsOut() && f.Takeover != Nothing {
+// updateLimit advances by one step, and returns the Limit: until the ride-out is over, only the quick resources are
+// taken or given up (rule P17).
+func (k *takeover) updateLimit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
+	if s.Apart() && f.peerIsSilentOrIsolated() && f.Takeover != Nothing {
 		k.peerOutFor = min(k.peerOutFor+elapsed, o.peerRideOut())
 	} else {
 		k.peerOutFor = 0
 	}
-	takesFreeAddresses := s == Waiting && f.Vacancy.any()
+	takesFreeAddresses := s == Waiting && f.Vacancy.any() // those that a living peer no longer answers for
 	takes := s == Provisional || takesFreeAddresses
 	bootedAlone := !f.Armed // it has already waited at boot, and takes no data
 
 	// Once a ride-out is over, it stays over for as long as the machine takes or gives up.
-	peersRideOutIsOver := k.takesAll || k.peerOutFor == o.peerRideOut() || bootedAlone
-	ownRideOutIsOver := k.givesUpAll || o.ownRideOutLeft(t) == 0
-	k.takesAll = takes && peersRideOutIsOver
-	k.givesUpAll = s.givesUp() && ownRideOutIsOver
+	peersRideOutIsOver := k.takesBeyondQuick || k.peerOutFor == o.peerRideOut() || bootedAlone
+	ownRideOutIsOver := k.givesUpBeyondQuick || o.ownRideOutLeft(t) == 0
+	k.takesBeyondQuick = takes && peersRideOutIsOver
+	k.givesUpBeyondQuick = s.givesUp() && ownRideOutIsOver
 	switch {
-	case takes && !k.takesAll:
+	case takes && !k.takesBeyondQuick:
 		return Limit{OnlyQuick: true, PeersQuick: o.PeerPromise.RideOut.Quick}
 	case s.givesUp():
-		return Limit{OnlyQuick: !k.givesUpAll}
+		return Limit{OnlyQuick: !k.givesUpBeyondQuick}
 	}
 	return Limit{}
 }
@@ -159,24 +166,26 @@ func (k *takeover) takesIn(s State, f Facts, o Observation, t lease.Timing) time
 	return k.dataWait(o, t) - k.mayTakeFor
 }
 
-// mustKill reports whether it is time to kill what has not stopped, so that the option takeover-deadline is kept
-// (rule P20).
-func (k *takeover) mustKill(elapsed time.Duration, o Observation, t lease.Timing) bool {
-	stopsByDeadline := k.givesUpAll && o.ForceAfter != 0 && o.Settings.Takeover == Everything
+// updateKillTimer advances by one step, and reports whether it is time to kill what has not stopped, so that the
+// option takeover-deadline is kept (rule P20). o.ForceAfter is the time for orderly stops, and 0 without that option.
+func (k *takeover) updateKillTimer(elapsed time.Duration, o Observation, t lease.Timing) bool {
+	stopsByDeadline := k.givesUpBeyondQuick && o.ForceAfter != 0 && o.Settings.Takeover == Everything
 	if !stopsByDeadline {
 		k.killIsScheduled, k.untilKill = false, 0
 		return false
 	}
 	usedForNoticing := max(0, t.DetectWithin-o.Promise.RideOut.Span) // a ride-out covers that time if it is as long
-	k.untilKill.run(elapsed, !k.killIsScheduled, max(0, o.ForceAfter-usedForNoticing))
+	k.untilKill.advanceOrRestart(elapsed, !k.killIsScheduled, max(0, o.ForceAfter-usedForNoticing))
 	k.killIsScheduled = true
-	startedWhileCutOff := o.EchoAge == noEcho // an earlier run of the daemon may have used up the time
+	// If the peer has never answered this run of the daemon, an earlier run may have used up the time.
+	startedWhileCutOff := o.EchoAge == noEcho
 	return k.untilKill.over() || startedWhileCutOff
 }
 
-// shouldAnnounce reports whether it is time to announce addresses that another host answers for, and should release.
-func (k *takeover) shouldAnnounce(elapsed time.Duration, o Observation, t lease.Timing) bool {
+// updateAnnounceTimer advances by one step, and reports whether to send gratuitous ARP now. In an address conflict the
+// machine with the lower name keeps the address, and so repeatedly draws the clients back to itself.
+func (k *takeover) updateAnnounceTimer(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	due := o.Survey.OwnAddressClaimed && o.hasLowerName() && k.untilAnnounce.over()
-	k.untilAnnounce.run(elapsed, due, t.DetectWithin/2)
+	k.untilAnnounce.advanceOrRestart(elapsed, due, t.DetectWithin/2)
 	return due
 }

@@ -26,7 +26,7 @@ type turns struct {
 }
 
 func (s Settings) turns(t lease.Timing) turns {
-	delay := max(s.Delay, time.Second, t.Heartbeat) // the opening must last for some steps
+	delay := max(s.Delay, time.Second, t.Heartbeat) // long enough that a step of the machine falls into each opening
 	return turns{
 		ownLength:  delay + s.DeviceDelay,
 		peerLength: delay + s.PeerDeviceDelay,
@@ -38,13 +38,14 @@ func (s Settings) turns(t lease.Timing) turns {
 func (t turns) round() time.Duration { return t.ownLength + t.peerLength }
 
 // extensions yields the extra length of both turns in each round: 0, 1, 3, 7… times the first round. Both machines must
-// use the same.
+// use the same. Example: with turns of 6 s, an agent gets 4 s, 16 s, 40 s and 88 s. If the device's timeout is 60 s,
+// the cycle ends there.
 func (t turns) extensions() iter.Seq[time.Duration] {
 	agentTime := min(t.ownLength, t.peerLength) - t.opening
 	return func(yield func(time.Duration) bool) {
 		extra := time.Duration(0)
 		for yield(extra) {
-			if fitsDevice := agentTime+extra >= min(t.timeout, horizon); fitsDevice {
+			if fitsDevice := agentTime+extra >= min(t.timeout, horizon); fitsDevice { // horizon is a day
 				return
 			}
 			extra = 2*extra + t.round()
@@ -60,7 +61,8 @@ func (t turns) cycle() (sum time.Duration) {
 	return sum
 }
 
-// shifted returns the phase in a timetable that begins later, by the given time.
+// shifted returns the phase in a timetable that begins later, by the given time. That is phase - by, wrapped around so
+// that it is never negative.
 func (t turns) shifted(phase, by time.Duration) time.Duration {
 	return (phase + t.cycle() - by%t.cycle()) % t.cycle()
 }
@@ -70,7 +72,7 @@ func (t turns) shifted(phase, by time.Duration) time.Duration {
 func (t turns) mayBegin(phase time.Duration, o Order) bool {
 	phase %= t.round()
 	if !o.GoesFirst {
-		phase -= t.peerLength
+		phase -= t.peerLength // now relative to the beginning of this machine's turn
 	}
 	return 0 <= phase && phase < t.opening
 }
@@ -102,6 +104,6 @@ func (t turns) remainingBeforeFirstTurn(untilFirst time.Duration, o Order) time.
 
 // withoutExtensions returns the timetable in which all rounds are like the first.
 func (t turns) withoutExtensions() turns {
-	t.timeout = 0
+	t.timeout = 0 // every device then fits the first round
 	return t
 }

@@ -21,10 +21,12 @@ type Vacancy struct {
 
 func (v Vacancy) any() bool { return v.Vacant != "" }
 
-// vacancy sorts the probed addresses. One that could not be probed counts as occupied.
+// vacancy sorts the addresses by the answers to ARP probes. One that could not be probed counts as occupied. One that
+// nobody has run is in neither set, because it was stopped on purpose, and its silence shows nothing.
 func (g Segment) vacancy(probes []Probe, reach Reach) Vacancy {
 	var vacant, occupied []string
 	for _, p := range probes {
+		// It is free if the peer neither broadcasts that it has the address (a beacon), nor may have answered for it.
 		free := p.Asked && !p.InBeacon && g.claimant(p, reach) == ""
 		switch {
 		case p.RunsHere && !p.RunsOnPeer: // this machine's own is in neither set
@@ -41,16 +43,17 @@ func (g Segment) vacancy(probes []Probe, reach Reach) Vacancy {
 type vacancyTimer struct {
 	seen     Vacancy       // in the last survey
 	seenFor  time.Duration // for how long the surveys have agreed on it
-	accepted Vacancy
+	accepted Vacancy       // what the machine acts on
 }
 
 // vacancyWait outlasts the restart of an address, and two surveys.
 func vacancyWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
 
-// update advances by one step, and returns the accepted vacancy. An address stays in it, because it may run here now.
+// update advances by one step from the state was, and returns the accepted vacancy. An address stays in it once it has
+// been accepted, because it may run here now, and then no longer seems vacant.
 func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) Vacancy {
-	leavesAddressesToPeer := f.LostAddressConflict || f.GivesWay
-	if f.Takeover == Nothing || leavesAddressesToPeer || !was.takesVacant(f.Takeover) {
+	leavesAddressesToPeer := f.LostAddressConflict || f.GivesWay // the peer answers for them, or has better networks
+	if f.Takeover == Nothing || leavesAddressesToPeer || !was.mayTakeVacantAddresses(f.Takeover) {
 		*v = vacancyTimer{}
 		return Vacancy{}
 	}
@@ -60,8 +63,8 @@ func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f
 	}
 	observedFor := min(elapsed, t.DetectWithin) // a long pause of this machine confirms nothing
 	v.seenFor = min(v.seenFor+observedFor, wait)
-	networkWorks := f.connected() && f.Neighbour != Unanswered
-	isConfirmed := v.seen == o.Survey.Vacancy && f.peerIsOut() && networkWorks
+	networkWorks := f.couldServeClients() && f.Neighbour != Unanswered
+	isConfirmed := v.seen == o.Survey.Vacancy && f.peerIsSilentOrIsolated() && networkWorks
 	if !isConfirmed {
 		v.seen, v.seenFor = o.Survey.Vacancy, 0
 	}
@@ -72,22 +75,25 @@ func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f
 	return v.accepted
 }
 
-// takesVacant reports whether vacant addresses may be taken in this state. A machine that has given up data takes none,
-// because its answer would keep the peer from taking that data.
-func (s State) takesVacant(takeover Reach) bool {
+// mayTakeVacantAddresses is true in the states in which a machine has a network but takes nothing else: it has booted
+// without its peer (Newcomer), has lost it (Waiting), or has given its resources up to it (Yielded). A machine that has
+// given up data takes none, because its answer for an address would keep the peer from taking that data.
+func (s State) mayTakeVacantAddresses(takeover Reach) bool {
 	gaveUpNoData := s == Yielded && takeover == Addresses
 	return s == Newcomer || s == Waiting || gaveUpNoData
 }
 
-// vacated returns the primitives that a node may take with the vacant addresses: those that two-node-takeover=addresses
-// moves, minus those connected to an occupied address by dependencies. It returns nil if no vacant address remains.
-func (d dependencies) vacated(v Vacancy, taker string) ids {
+// movableWithVacant returns the primitives that the node named taker may start because of the vacant addresses: those
+// that two-node-takeover=addresses moves, minus those connected to an occupied address by dependencies. Example: if
+// web-ip is vacant and mail-ip occupied, nginx moves with web-ip, unless it depends on mail-ip too.
+func (d dependencies) movableWithVacant(v Vacancy, taker string) ids {
 	if !v.any() {
 		return nil
 	}
 	movable := d.movable(Addresses, taker)
 	free := d.Where(func(r effective.Resource) bool { return movable[r.ID] && !d.Replicated(r) })
-	// A tie is a dependency in either direction. None leads through a resource that stays, or that runs on both.
+	// A tie is a dependency in either direction. None leads through a resource that stays, or through a clone that runs
+	// on both machines (Replicated).
 	ties := division.Edges{}
 	for id := range free {
 		ties[id] = slices.Concat(d.Prerequisites[id], d.Dependents[id])
@@ -95,7 +101,7 @@ func (d dependencies) vacated(v Vacancy, taker string) ids {
 	occupied := d.Where(func(r effective.Resource) bool { return v.Occupied.Has(r.ID) })
 	tied := ties.From(occupied)
 	maps.DeleteFunc(free, func(id string, _ bool) bool { return occupied[id] || tied[id] })
-	for id := range free {
+	for id := range free { // nothing moves unless a vacant address is among what is left
 		if v.Vacant.Has(id) {
 			return free
 		}
