@@ -11,6 +11,9 @@ import (
 // leader has promised to help no other candidate for some time, and that includes itself (rule V2 in
 // crm/consensus/lease/DESIGN.md). So the gate holds raft's requests for pre-votes back until the promises have expired,
 // and no longer: each failed election costs a whole election timeout.
+//
+// So that candidates do not split the vote, they also take turns: each waits for a delay of its own, and a node that
+// has granted a pre-vote lets that candidate go first (yield.go).
 
 var errPromised = errors.New(
 	"this voter cannot vote yet, because the lease that it granted to another leader has not expired")
@@ -28,12 +31,13 @@ func (g *gate) RequestPreVote(
 	if !g.sleep(g.campaignDelay()) {
 		return ErrClosed
 	}
+	// A node that has just stepped down leaves the election to the others. awaitTurn fails if one of them has won it.
 	if g.defersCandidacy(request.Term) || !g.awaitTurn(request.Term) {
 		*response = raft.RequestPreVoteResponse{Granted: false}
 		return nil
 	}
 	ask := func() error { return g.NetworkTransport.RequestPreVote(id, target(id, addr), request, response) }
-	promisesEnd := g.clock() + g.timing.Promise
+	promisesEnd := g.clock() + g.timing.Promise // at the latest, if the old leader is gone
 	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
 		*response = raft.RequestPreVoteResponse{Granted: false}
 		if g.mayCampaign() { // this node may still be bound by its own promise
@@ -45,6 +49,8 @@ func (g *gate) RequestPreVote(
 			response.Granted = g.awaitTurn(request.Term) // another candidate may have come first meanwhile
 			return nil
 		}
+		// Asking again is useless if the voter is in a later term, or if it refuses for another reason than the old
+		// promise.
 		refusalIsFinal := response.Term > request.Term || g.clock() > promisesEnd
 		if refusalIsFinal || !g.sleep(pause) {
 			return nil
@@ -52,7 +58,8 @@ func (g *gate) RequestPreVote(
 	}
 }
 
-// mayCampaign reports whether this node may ask for pre-votes now. With a hanging disk it could not lead.
+// mayCampaign reports whether this node may ask for pre-votes now. It may not while its store has failed or is
+// disconnected, while a write to its disk hangs (it could not lead), or while it is bound by a promise.
 func (g *gate) mayCampaign() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,9 +73,10 @@ func (g *gate) RequestVote(
 	g.mu.Lock()
 	votedForItself := !g.sendingBlocked() && g.voter.Vote(g.clock(), string(g.self), request.Term)
 	if votedForItself {
-		const reachedTerm = true // raft enters a term before it asks for votes in it
+		// Vote leaves the vote pending until raft has entered the term. A candidate has done that already.
+		const reachedTerm = true
 		g.voter.EndVote(request.Term, reachedTerm)
-		g.leader.Seen(request.Term)
+		g.leader.Seen(request.Term) // ends any lease that this node had as the leader of an earlier term
 	}
 	g.mu.Unlock()
 	if !votedForItself {
@@ -87,7 +95,7 @@ func (g *gate) retryVoteRequest(ask func() error) (err error) {
 	for range maxPool + 1 {
 		began := g.clock()
 		err = ask()
-		failedAtOnce := err != nil && g.clock()-began <= g.timing.Slot
+		failedAtOnce := err != nil && g.clock()-began <= g.timing.Slot // Slot: the gap between candidates' turns
 		if !failedAtOnce {
 			break
 		}

@@ -14,6 +14,9 @@ import (
 // voter, to an append or to a datagram, is a promise not to help another candidate for some time. While a majority is
 // bound in that way, this node holds the DC lease, the right to give orders. The rules D1 to D3 are in
 // crm/consensus/lease/DESIGN.md.
+//
+// g.leader computes the lease from the promises that it is told of (Granted), and ends it when it is told of a newer
+// term (Seen). g.voter has the promises that this node has made itself.
 
 var (
 	errStalled    = errors.New("a write to this node's disk is hanging: check the disk")
@@ -29,18 +32,20 @@ func (g *gate) appendOnce(
 	if g.mutedByStall() {
 		return errStalled // a leader whose disk hangs falls silent, so that another is elected (rule D2)
 	}
-	if g.withholds(id) {
+	if g.withholds(id) { // in a two-node cluster, this log may be an outdated one that must not overwrite the peer's
 		return errWithheld
 	}
 	g.mu.Lock()
-	blocked := g.sendingBlocked() || request.Term <= g.resignedTerm
+	hasResigned := request.Term <= g.resignedTerm
+	blocked := g.sendingBlocked() || hasResigned
 	g.mu.Unlock()
 	if blocked {
 		return errNotSending
 	}
 	if g.answerLocally(id, request, response) {
 		if !isHeartbeat(request) {
-			const reachedEnd = true // raft sends an append without entries only at the end of its log
+			// It is an append without entries, which raft sends only to a peer that has the whole log.
+			const reachedEnd = true
 			g.updateFollower(id, request.Term, func(f *follower) { f.markStored(reachedEnd) })
 		}
 		return nil
@@ -57,7 +62,8 @@ func (g *gate) send(
 	id raft.ServerID, addr raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
 ) error {
 	sent := g.clock()
-	reachedEnd := lastOf(request) >= g.lastIndex()
+	// The calls of updateFollower only track how far the peer has the log. They have no part in the lease.
+	reachedEnd := lastOf(request) >= g.lastIndex() // with this append, the peer will have the whole log
 	if !isHeartbeat(request) {
 		g.updateFollower(id, request.Term, func(f *follower) { f.markOutstanding(sent) })
 	}
@@ -90,13 +96,15 @@ func (g *gate) mayRenew(term uint64) bool {
 // countPromise takes a voter's answer to such a datagram. Here too, the lease counts from the sending (rule D1).
 func (g *gate) countPromise(answer lease.Renewed) {
 	now := g.clock()
-	answersThisNode := answer.Leader == string(g.self) && answer.Sent <= now
+	answersThisNode := answer.Leader == string(g.self) && answer.Sent <= now // Sent is from this node's clock
 	if !answersThisNode {
 		return
 	}
 	g.mu.Lock()
 	g.leader.Granted(answer.Voter, answer.Term, answer.Sent)
-	if answer.Since > 0 { // the voter reports how long ago it last answered an earlier leader
+	// Since is how long ago the voter last answered an earlier leader, or 0 if it reports nothing; see
+	// lastFormerContact.
+	if answer.Since > 0 {
 		g.leader.NoteOlderAnswer(answer.Voter, answer.Term, now-answer.Since)
 	}
 	g.noteRenewed(answer)
@@ -118,7 +126,7 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	votedInNewerTerm := g.voter.Floor() > term
+	votedInNewerTerm := g.voter.Floor() > term // Floor is the newest term in which it may have voted
 	if g.sendingBlocked() || votedInNewerTerm {
 		return 0
 	}
@@ -130,7 +138,10 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 }
 
 // lastFormerContact returns the latest time at which a leader of an earlier term can have renewed its lease with a
-// majority of these voters. It returns false until enough of them have reported when they last answered such a leader.
+// majority of these voters. From that, this node knows when its predecessor's lease has ended. If three voters last
+// answered it at 10 s, 12 s and 15 s, the result is 12 s: after that, it had no majority.
+//
+// It returns false until a majority has reported such a time.
 func (g *gate) lastFormerContact(term uint64, voters []string) (time.Duration, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,6 +12,9 @@ import (
 // This file is the voter's side of the gate, which stands between raft and the network. A voter that answers a leader
 // promises not to help another candidate for some time. The leader's lease rests on these promises, so the gate refuses
 // every incoming message that would break one. The rules V1 to V4 are in crm/consensus/lease/DESIGN.md.
+//
+// g.voter keeps the promise: Heard makes or renews it, and Vote and MayCampaign fail while it binds. g.leader has this
+// node's own lease, if it has been the leader. Seen tells it of a term, and a newer term ends that lease.
 
 var (
 	errNewerTerm   = errors.New("this voter follows the leader of a newer term")
@@ -46,7 +49,7 @@ func (g *gate) admitAppend(rpc *raft.RPC, request *raft.AppendEntriesRequest) bo
 		return false
 	}
 	g.promiseOnAppend(rpc, request)
-	g.joinToSnapshot(request)
+	g.joinToSnapshot(request) // makes raft accept an append that begins right after its snapshot
 	return true
 }
 
@@ -54,7 +57,9 @@ func (g *gate) admitAppend(rpc *raft.RPC, request *raft.AppendEntriesRequest) bo
 // promise, so if the voter cannot make one, raft's success is turned into an error (rule V1).
 func (g *gate) promiseOnAppend(rpc *raft.RPC, request *raft.AppendEntriesRequest) {
 	leader := string(request.ID)
-	length := g.leaseOf(nodeOf(raft.ServerID(leader))) // 0: the stream has ended, so the answer reaches nobody
+	// The promise must outlast the leader's lease, whose length the leader announces when it connects. The length is 0
+	// if the connection has ended; the answer then reaches nobody.
+	length := g.leaseOf(nodeOf(raft.ServerID(leader)))
 	g.mu.Lock()
 	promised := length > 0 && g.voter.Heard(g.clock(), leader, request.Term, lease.PromiseFor(length))
 	g.leader.Seen(request.Term)
@@ -108,6 +113,7 @@ func (g *gate) admitVote(rpc *raft.RPC, request *raft.RequestVoteRequest) bool {
 	}
 	g.intercept(rpc, func(answer raft.RPCResponse) raft.RPCResponse {
 		vote, outcomeKnown := answer.Response.(*raft.RequestVoteResponse)
+		// If raft may have entered the candidate's term, this voter must never again answer a leader of a lower one.
 		mayHaveReachedTerm := !outcomeKnown || vote.Granted || vote.Term >= request.Term
 		g.mu.Lock()
 		g.voter.EndVote(request.Term, mayHaveReachedTerm)
@@ -120,6 +126,7 @@ func (g *gate) admitVote(rpc *raft.RPC, request *raft.RequestVoteRequest) bool {
 // ownLeaseAllowsVote reports whether this node's own lease as a leader allows it to vote for a candidate. A leader is
 // one of the voters behind its lease, so it is bound to itself like any of them. The caller holds the lock.
 func (g *gate) ownLeaseAllowsVote(now time.Duration, candidate raft.ServerID) bool {
+	// Bound is when the promises behind its last lease end.
 	return candidate == g.self || now >= g.leader.Bound(g.timing.Promise)
 }
 
@@ -138,7 +145,7 @@ func (g *gate) admitTimeoutNow(rpc *raft.RPC, request *raft.TimeoutNowRequest) b
 // renewPromise extends this voter's promise to a leader that asks by datagram, and returns the answer to send. It
 // returns false if the voter makes no promise; then there must be no answer (rule V1).
 func (g *gate) renewPromise(request lease.Renew) (lease.Renewed, bool) {
-	if g.mutedByStall() || g.rejectsIncoming() {
+	if g.mutedByStall() || g.rejectsIncoming() { // its disk hangs, or it runs without its peer in a two-node cluster
 		return lease.Renewed{}, false
 	}
 	if request.Lease <= 0 || request.Lease > lease.LongestDCLease() {
@@ -164,7 +171,8 @@ func (g *gate) renewPromise(request lease.Renew) (lease.Renewed, bool) {
 	}
 
 	g.wakeWaiting() // outgoing messages may still wait in the gate, from a term in which this node led
-	commit := g.heartbeatForRaft(request)
+	// Raft does not see the datagrams, so it needs a heartbeat in their place, or it would start an election.
+	commit := g.heartbeatForRaft(request) // raft's commit index, for the leader
 	return lease.Renewed{
 		Voter: string(g.self), Leader: request.Leader, Term: request.Term,
 		Sent: request.Sent, Lease: request.Lease, Commit: commit, Since: since,
@@ -175,7 +183,8 @@ func (g *gate) renewPromise(request lease.Renew) (lease.Renewed, bool) {
 // that, the new leader learns when its predecessor's lease has ended. The result is 0 if it is too long ago to matter.
 // The caller holds the lock.
 func (g *gate) sinceOlderLeader(term uint64, promise time.Duration) time.Duration {
-	ownLeaseBegan := g.leader.Bound(0) // a promise of no length ends when the lease begins
+	const offset = 0 // Bound returns the beginning of this node's last lease as the leader, plus an offset
+	ownLeaseBegan := g.leader.Bound(offset)
 	since := g.clock() - max(g.voter.LastAnswerBefore(term), ownLeaseBegan)
 	if since > 2*promise {
 		return 0

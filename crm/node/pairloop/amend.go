@@ -41,13 +41,14 @@ type savedAmendments struct {
 	Amendments pair.Amendments `json:"amendments"`
 	// Holds are the constraints by which DRBD's handler has banned the peer from promoting a mirror.
 	Holds pair.Holds `json:"holds,omitempty"`
-	// Own has the instances that this machine ran when it lost its peer.
+	// Own has the instances that this machine ran when it lost its peer; true for the promoted ones.
 	Own map[string]bool `json:"own"`
 }
 
 func (a savedAmendments) exist() bool { return a.Boot != 0 }
 
-// Amend saves a user's change and applies it to the branch, if the branch's [pair.Scope] allows it.
+// Amend saves a user's change and applies it to the branch. The branch's [pair.Scope], which says what this machine may
+// run without its peer, must allow the change.
 func (p *Loop) Amend(ctx context.Context, change command.Entry) (command.Reply, error) {
 	select {
 	case p.amendLock <- struct{}{}:
@@ -56,6 +57,7 @@ func (p *Loop) Amend(ctx context.Context, change command.Entry) (command.Reply, 
 		return command.Reply{}, context.Cause(ctx)
 	}
 	mode, snap := p.Mode(), p.cfg.Store.Snapshot()
+	// The loop and the store switch to a branch one after the other, so both are asked.
 	if onBranch := mode.Scope != nil && snap.Apart; !onBranch {
 		return command.Reply{}, pair.ErrNeedsPeer
 	}
@@ -71,6 +73,7 @@ func (p *Loop) Amend(ctx context.Context, change command.Entry) (command.Reply, 
 		return command.Reply{}, err
 	}
 
+	// The dirty mark keeps the cluster from planning until the shared log has the change (dirty.go).
 	if err := p.markDirty(); err != nil {
 		return command.Reply{}, err
 	}
@@ -87,7 +90,8 @@ func (p *Loop) Amend(ctx context.Context, change command.Entry) (command.Reply, 
 	return reply, err
 }
 
-// with returns a copy that includes the change from before to after, or why the change is refused.
+// with returns a copy that includes the change from before to after, or why the change is refused. A change either asks
+// for holds, and then comes from DRBD's handler, or is a user's amendment.
 func (a savedAmendments) with(before, after *cib.CIB, mode pair.Mode) (_ savedAmendments, err error) {
 	scope, takeover := mode.Scope, mode.Report.Facts.Takeover
 	a.Own = scope.Own
@@ -107,7 +111,7 @@ func (p *Loop) saveAmendments(a savedAmendments) error {
 	if err := p.cfg.Store.SetTextNote(noteAmended, text); err != nil {
 		return err
 	}
-	p.change(func() { p.marks.amendments = a })
+	p.setAndWake(func() { p.marks.amendments = a })
 	return nil
 }
 
@@ -148,6 +152,7 @@ func (p *Loop) commitEarlierBootAmendments(ctx context.Context, amendments pair.
 		if err != nil {
 			return err
 		}
+		// An old "stop" must not hit a resource that the peer has taken over, and now serves clients with.
 		onPeer := command.RecordOf(newest, peer).MayRun()
 		stillValid := amendments.AfterReboot(effective.Read(newest.Root(), time.Now()), onPeer)
 		if len(stillValid) > 0 {
@@ -155,7 +160,7 @@ func (p *Loop) commitEarlierBootAmendments(ctx context.Context, amendments pair.
 				return err
 			}
 		}
-		p.change(func() { p.earlierBootAmendments = nil })
+		p.setAndWake(func() { p.earlierBootAmendments = nil })
 		return p.cfg.Store.SetTextNote(noteEarlierBoots, []byte("[]"))
 	})
 }
@@ -180,6 +185,7 @@ func (p *Loop) replayEntry(c *cib.CIB, saved savedAmendments) command.Entry {
 	for _, active := range p.cfg.Executor.Active() {
 		isPromoted[active.ID] = active.Role == executor.RolePromoted
 	}
+	// Build the configuration as it should be, and send the difference as a patch.
 	target := saved.Holds.Replay(effective.Read(c.Root(), entry.Time), isPromoted)
 	target = restart.Finished(target)
 	target = saved.Amendments.Replay(target, p.cfg.Name, entry.Time)
@@ -209,6 +215,7 @@ func readEarlierBootAmendments(s *store.Store, boot uint64) (all pair.Amendments
 	if err := errors.Join(readJSONNote(s, noteEarlierBoots, &all), readJSONNote(s, noteAmended, &last)); err != nil {
 		return nil, err
 	}
+	// There is nothing to move if the saved amendments are of this boot, or if there are none.
 	if last.Boot == boot || len(last.Amendments) == 0 {
 		return all, nil
 	}

@@ -17,11 +17,12 @@ import (
 // crm/control/pair decides that.
 //
 // A [pair.AddressSet] names virtual IPs by their position in the configuration, which is the same on both machines.
+// The type attachments (wire.go) lists them in that order: addresses[i] is a virtual IP, and nics[i] its device.
 
 // beaconConfig is what sending and receiving beacons needs. Each probe of the network renews it.
 type beaconConfig struct {
-	ownID, peerID pair.SenderID
-	devices       []string // those to send on
+	ownID, peerID pair.SenderID // identify a machine together with its list of virtual IPs
+	devices       []string      // those to send on
 }
 
 // beaconConfig returns the config for these virtual IPs. If all are on one device, there is no second network to
@@ -41,7 +42,7 @@ func (at attachments) beaconConfig(self, peer string) beaconConfig {
 			config.devices = append(config.devices, nic.Device)
 		}
 	}
-	if len(seen) < 2 {
+	if hasSecondNetwork := len(seen) >= 2; !hasSecondNetwork {
 		config.devices = nil
 	}
 	return config
@@ -60,8 +61,8 @@ func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 	return lacks, holds
 }
 
-// movableAddresses returns the virtual IPs that the peer could take over. It reads the shared log, which has the peer's
-// attributes.
+// movableAddresses returns the virtual IPs that the peer would start if this machine gave them up; none after an error.
+// That depends on the peer's node attributes, so it reads them from the end of the raft log.
 func (p *Loop) movableAddresses(addresses []address, peer pair.Taker) (set pair.AddressSet) {
 	shared, _, err := p.cfg.Store.Tail()
 	if err != nil {
@@ -137,6 +138,7 @@ func (p *Loop) receiveBeacon(senderMAC string, payload []byte) {
 		return
 	}
 	p.lastBeacon = receivedBeacon{beacon, p.cfg.Clock()}
+	// A beacon also shows one of the peer's MAC addresses (segment.go), and passes the test of the cabling (cables.go).
 	p.learned.segment = p.learned.segment.WithBeaconSender(senderMAC)
 	p.cables.lastBeaconSender, p.cables.checksWithoutBeacon = peerID, 0
 }
@@ -147,6 +149,7 @@ type receivedBeacon struct {
 	at     time.Duration // on Config.Clock; 0 for never
 }
 
+// asOf returns the beacon with its age at that time.
 func (r receivedBeacon) asOf(now time.Duration) pair.PeerBeacon {
 	if r.at == 0 {
 		return pair.PeerBeacon{}

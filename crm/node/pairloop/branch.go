@@ -20,18 +20,21 @@ import (
 // The branch's scope says what may run on it: what the machine already had, plus what two-node-takeover lets it take,
 // minus what it must give up to the peer (rule P6).
 //
-// A branch is always thrown away in the end. dirty.go brings the shared log up to date afterwards.
+// A branch is always thrown away in the end. If anything was started or stopped on it, the machine stays "dirty" until
+// dirty.go has brought the shared log up to date. A second branch may begin before that, for example after a restart of
+// the daemon. It then carries on from what the earlier one has saved.
 
 // readWholeLog reads the whole log once, because a daemon that starts without its peer has applied none of it.
 func (p *Loop) readWholeLog(ctx context.Context) {
 	p.retry(ctx, "reading the log", func() error {
 		c, index, err := p.cfg.Store.Tail()
-		p.change(func() { p.wholeLogCIB, p.wholeLogIndex = c, index }) // zero after an error
+		p.setAndWake(func() { p.wholeLogCIB, p.wholeLogIndex = c, index }) // zero after an error
 		return err
 	})
 }
 
-// updateBranch begins the branch if there is none, and updates its scope for the new decision.
+// updateBranch begins the branch if there is none, and updates its scope for the new decision. found has the results of
+// the background jobs.
 func (p *Loop) updateBranch(decision pair.Decision, found findings, peer string) {
 	current := p.scope // no lock, because only the loop changes it
 	if current == nil {
@@ -40,15 +43,16 @@ func (p *Loop) updateBranch(decision pair.Decision, found findings, peer string)
 		}
 	}
 	scope := decision.State.Scope(*current, decision.Facts, decision.DataWaitOver)
-	// What an earlier branch could run counts again once it is clear that the peer has not taken it.
-	if len(p.earlierOwned) > 0 && decision.Facts.PeerHasNotTakenOver() {
-		scope = scope.Resume(p.earlierOwned, p.currentView(), decision.Facts)
-		p.earlierOwned = nil
+	// A resource that an earlier branch could run may be stopped now. It may be started here again only once it is
+	// clear that the peer has not taken it meanwhile.
+	if len(p.earlierBranchOwn) > 0 && decision.Facts.PeerHasNotTakenOver() {
+		scope = scope.Resume(p.earlierBranchOwn, p.currentView(), decision.Facts)
+		p.earlierBranchOwn = nil
 	}
 	if scope.Equal(*current) {
 		return
 	}
-	p.change(func() { p.scope = &scope })
+	p.setAndWake(func() { p.scope = &scope })
 	p.jobs.restart(applyScopeJob, func(ctx context.Context) { p.applyScope(ctx, scope) })
 }
 
@@ -72,22 +76,24 @@ func (p *Loop) beginBranch(facts pair.Facts, found findings, peer string) *pair.
 	// The configuration changes that an earlier branch has accepted are not in the log yet.
 	if saved := p.amendments(); saved.exist() {
 		branch, _ = command.Apply(branch, p.replayEntry(branch, saved))
+		// A resource that the user has stopped on that branch is still this machine's to start.
 		*scope = scope.Resume(saved.Own, effective.Read(branch.Root(), time.Now()), facts)
 	}
 
-	// If an earlier branch has started or stopped anything, the log is wrong about what runs here. Without that
-	// history, the first plan probes the resources.
-	p.earlierOwned = nil
+	p.earlierBranchOwn = nil
 	if p.isDirty() {
-		p.earlierOwned = p.savedOwnInstances()
+		p.earlierBranchOwn = p.savedOwnInstances()
+		// The log is wrong about what runs here. Delete that history, so that the first plan probes the resources.
 		for _, entry := range p.deleteHistoryEntries(branch) {
 			branch, _ = command.Apply(branch, entry)
 		}
+		// What the earlier branch has promoted here may still be in the log as promoted on the peer. Record it as
+		// stopped there, or the first plan would demote it here.
 		if stopsOnPeer := scope.TakeAgain(branch, facts.Takeover, time.Now()); len(stopsOnPeer.Results) > 0 {
 			branch, _ = command.Apply(branch, stopsOnPeer)
 		}
 	}
-	p.change(func() { p.scope = scope })
+	p.setAndWake(func() { p.scope = scope })
 	_, term := p.cfg.Permit.DC()
 	p.cfg.Store.Branch(branch, index, term, p.beforeBranchEntry)
 	return scope
@@ -96,7 +102,8 @@ func (p *Loop) beginBranch(facts pair.Facts, found findings, peer string) *pair.
 // branchBase returns the CIB after the whole log, and the last index. Reading the log is slow, so it uses the result of
 // readWholeLog if nothing has been added or applied since.
 func (p *Loop) branchBase(found findings) (_ *cib.CIB, index uint64, _ error) {
-	if p.cfg.Store.LastIndex() == found.wholeLogIndex && p.cfg.Store.Snapshot().Index == 0 {
+	nothingAdded := p.cfg.Store.LastIndex() == found.wholeLogIndex
+	if nothingAdded && p.cfg.Store.Snapshot().Index == 0 { // index 0: raft has applied nothing
 		return found.wholeLogCIB, found.wholeLogIndex, nil
 	}
 	return p.cfg.Store.Tail()
@@ -106,7 +113,7 @@ func (p *Loop) branchBase(found findings) (_ *cib.CIB, index uint64, _ error) {
 func (p *Loop) Planner(plan controller.Planner) controller.Planner {
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
 		if scope := p.Mode().Scope; scope != nil {
-			c = scope.Input(c, now)
+			c = scope.Input(c, now) // a copy, edited so that the plan starts nothing outside the scope
 		}
 		return plan(c, now)
 	}
@@ -128,7 +135,7 @@ func (p *Loop) applyScope(ctx context.Context, scope pair.Scope) {
 	p.cfg.Post(controller.Reconsider{
 		Cause: "the set of resources that this machine may run without " + scope.Peer + " has changed",
 	})
-	if scope.GivesUp > pair.Nothing {
+	if leavesResourcesToPeer := scope.GivesUp > pair.Nothing; leavesResourcesToPeer {
 		p.interruptGivenUp(ctx, scope)
 		p.planAfterRelease(ctx, scope)
 	}
@@ -162,7 +169,8 @@ func (p *Loop) planAfterRelease(ctx context.Context, scope pair.Scope) {
 	p.cfg.Post(controller.Reconsider{Cause: "the resources that " + scope.Peer + " may take over have stopped"})
 }
 
-// killLateResources kills the resources that have not stopped in time for the peer's takeover-deadline (rule P20).
+// killLateResources kills the resources that go to the peer and have not stopped in time. With takeover-deadline, the
+// peer starts them at a fixed time, without asking (rule P20).
 func (p *Loop) killLateResources(ctx context.Context) {
 	p.retry(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Enforcer.Force(ctx) })
 }
@@ -174,7 +182,7 @@ func (p *Loop) endBranch() {
 		inLog := command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name)
 		p.pendingAttrs = attributeChanges(inLog, command.RecordOf(branch, p.cfg.Name))
 	}
-	p.change(func() { p.scope = nil })
+	p.setAndWake(func() { p.scope = nil })
 }
 
 // attributeChanges returns the changes from one record to another. It sets no fail counts, which are deleted with the

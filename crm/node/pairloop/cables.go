@@ -16,7 +16,7 @@ import (
 
 // cableCheck is what checkCables has found.
 type cableCheck struct {
-	exposure pair.Exposure
+	exposure pair.Exposure // the weak spot; its Cable is "" if there is none
 	// ownAddresses maps a virtual IP to this machine's own address on the same device, which a second link could use.
 	ownAddresses map[string]string
 	// lastBeaconSender is the id in the last beacon. It changes with the virtual IPs, and another test is needed then.
@@ -28,6 +28,7 @@ type cableCheck struct {
 const maxChecksWithoutBeacon = 4
 
 // checkCables updates p.cables, and sends a test beacon if the peer has asked for one. It runs every few seconds.
+// attached lists the virtual IPs and their devices.
 func (p *Loop) checkCables(ctx context.Context, peer string, attached attachments) {
 	beacons := attached.beaconConfig(p.cfg.Name, peer)
 	var linkCables []string
@@ -37,14 +38,16 @@ func (p *Loop) checkCables(ctx context.Context, peer string, attached attachment
 		placements = p.placements(attached)
 	}
 	exposure := pair.Expose(linkCables, placements)
-	ownAddresses := pair.Spares(placements, attached.virtualIPs())
+	ownAddresses := pair.Spares(placements, attached.virtualIPs()) // "spare" addresses: those that are not virtual
 
 	var peerWantsBeacon bool
-	p.changeIfActive(ctx, func() {
+	p.setUnlessCancelled(ctx, func() {
 		p.beacons = beacons
 		p.cables.exposure, p.cables.ownAddresses = exposure, ownAddresses
-		if needsTest := exposure.Cable != "" && p.cables.lastBeaconSender != beacons.peerID; needsTest {
-			p.cables.checksWithoutBeacon++
+		hasWeakSpot := exposure.Cable != ""
+		testHasPassed := p.cables.lastBeaconSender == beacons.peerID
+		if hasWeakSpot && !testHasPassed {
+			p.cables.checksWithoutBeacon++ // above 0, it makes NetInfo ask the peer for a test beacon
 		} else {
 			p.cables.checksWithoutBeacon = 0
 		}

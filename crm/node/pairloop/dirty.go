@@ -22,11 +22,11 @@ func (p *Loop) isDirty() bool {
 	return p.marks.Dirty
 }
 
-// beforeBranchEntry marks this machine as dirty before its branch takes a result or an attribute that the log will
-// lack.
+// beforeBranchEntry is called by the store before it applies an entry to the branch. It marks this machine as dirty if
+// the entry is the result of an operation, an attribute or a cleanup, which the shared log will lack.
 func (p *Loop) beforeBranchEntry(entry command.Entry) error {
 	switch entry.Kind {
-	case command.KindCIB, command.KindNode, command.KindTold: // these do not record what runs here
+	case command.KindCIB, command.KindNode, command.KindTold: // configuration, membership, and events for users
 		return nil
 	}
 	return p.markDirty()
@@ -39,16 +39,18 @@ func (p *Loop) markDirty() error {
 	if p.isDirty() {
 		return nil
 	}
+	// Save first which resources are this machine's own (own.go). A daemon that restarts and finds the mark needs that
+	// list.
 	if err := p.saveOwnInstances(); err != nil {
 		return err
 	}
-	err := p.setBootFlag(noteDirty)
-	p.change(func() { p.marks.Dirty = err == nil })
+	err := p.setBootFlag(noteDirty) // a reboot clears it, because nothing runs here afterwards
+	p.setAndWake(func() { p.marks.Dirty = err == nil })
 	return err
 }
 
-// clearDirty commits the attributes and configuration changes of the last branch, deletes this machine's history from
-// the log, and only then clears the mark.
+// clearDirty commits what was changed on the last branch: the node attributes (attrChanges), and the configuration (the
+// amendments). Then it deletes this machine's history from the log, and only then clears the mark.
 func (p *Loop) clearDirty(ctx context.Context, attrChanges []command.AttrChange) {
 	p.retry(ctx, "recording this node's changes in the replicated log", func() error {
 		// A result that is still on its way would bring part of the history back.
@@ -71,7 +73,7 @@ func (p *Loop) clearDirty(ctx context.Context, attrChanges []command.AttrChange)
 }
 
 func (p *Loop) deleteHistory(ctx context.Context) error {
-	newest, _, err := p.cfg.Store.Tail()
+	newest, _, err := p.cfg.Store.Tail() // the CIB at the end of the log
 	if err != nil {
 		return err
 	}
@@ -83,8 +85,9 @@ func (p *Loop) deleteHistory(ctx context.Context) error {
 	return nil
 }
 
-// reprobeTargetsEntries returns the entries that make the DC probe the targets of this machine's live migrations. Only
-// this machine's history records those, so the entries must come before it is deleted.
+// reprobeTargetsEntries returns the entries that make the DC probe the targets of this machine's live migrations,
+// because even one that has failed may have started the resource there. Only this machine's history records the
+// migrations, so the entries must come before it is deleted.
 func (p *Loop) reprobeTargetsEntries(c *cib.CIB) (entries []command.Entry) {
 	const allResources = ""
 	for _, migration := range command.Doubtful(c, p.cfg.Name, allResources) {
@@ -97,13 +100,14 @@ func (p *Loop) reprobeTargetsEntries(c *cib.CIB) (entries []command.Entry) {
 
 // deleteHistoryEntries returns the entries that delete this machine's history.
 //
-// If the log wrongly has the machine as offline, they first mark it online, which no DC does for a dirty machine. That
-// is needed twice over: the history of a lost node cannot be deleted, and the DC does not wait for the probes of a node
-// that has left.
+// If the log wrongly has the machine as offline, they first mark it online. No DC would do that while it is dirty, and
+// it is needed for two reasons: the history of a lost node cannot be deleted, and the DC does not wait for the probes
+// of a node that has left.
 func (p *Loop) deleteHistoryEntries(c *cib.CIB) (entries []command.Entry) {
 	id := command.NodeID(c, p.cfg.Name)
 	record := command.RecordOf(c, p.cfg.Name)
-	rightlyRecordedAsIdle := record.Silent() && len(p.cfg.Executor.Active()) == 0
+	logSaysNothingRuns := record.Silent()
+	rightlyRecordedAsIdle := logSaysNothingRuns && len(p.cfg.Executor.Active()) == 0
 	if !record.Online && !rightlyRecordedAsIdle {
 		online := command.Standing{Online: true, Expected: true}
 		entries = command.NodeUpdate{Node: p.cfg.Name, NodeID: id, Standing: online}.Entries(p.entryTemplate())
@@ -121,6 +125,6 @@ func (p *Loop) markClean(ctx context.Context) error {
 	if err := p.clearBootFlag(noteDirty); err != nil {
 		return err
 	}
-	p.change(func() { p.marks.Dirty = false })
+	p.setAndWake(func() { p.marks.Dirty = false })
 	return nil
 }

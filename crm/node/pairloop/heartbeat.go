@@ -19,9 +19,9 @@ const answerEvery = 3
 
 func (p *Loop) sendHeartbeat(peer string, heartbeat pair.Heartbeat) {
 	p.mu.Lock()
-	heartbeat.Dirty = p.hasUncommittedChanges() // that may have changed since the decision
-	heartbeat = p.detector.Next(p.cfg.Clock(), heartbeat)
-	p.sent = heartbeat
+	heartbeat.Dirty = p.hasUncommittedChanges()           // that may have changed since the decision
+	heartbeat = p.detector.Next(p.cfg.Clock(), heartbeat) // adds the sequence number and the echo
+	p.lastSent = heartbeat
 	p.mu.Unlock()
 	_ = p.cfg.Fabric.Send(peer, transport.ChannelBeat, heartbeat.Encode()) // an error is like a lost datagram
 }
@@ -30,7 +30,7 @@ func (p *Loop) sendHeartbeat(peer string, heartbeat pair.Heartbeat) {
 func (p *Loop) AwaitFirstHeartbeat(ctx context.Context) {
 	p.await(ctx, func() bool {
 		role, _ := voteRoleOf(p.cfg.Store)
-		return role == pair.NoPair || p.sent.Seq > 0
+		return role == pair.NoPair || p.lastSent.Seq > 0
 	})
 }
 
@@ -56,20 +56,23 @@ type detectorInput func(d *pair.Detector, now time.Duration, heartbeat pair.Hear
 func (p *Loop) receive(from string, heartbeat pair.Heartbeat, input detectorInput) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.decision.Facts.VoteRole == pair.NoPair && from != "" { // the sender has learned first that they are a pair
+	// The sender may learn from its log that the two are a pair before this machine does.
+	if p.decision.Facts.VoteRole == pair.NoPair && from != "" {
 		p.setPeer(from)
 	}
 	if !p.listensTo(from) {
 		return
 	}
-	if rolledBack := p.stale.Hear(p.sent.Stamp, heartbeat); rolledBack {
+	// If the peer echoes a heartbeat that this machine has yet to send, this machine was restored from a snapshot.
+	if rolledBack := p.staleWatch.Hear(p.lastSent.Stamp, heartbeat); rolledBack {
 		p.noteRollback()
 	}
-	stateBefore := p.detector.Last.State
+	stateBefore := p.detector.Last.State // Last is the peer's newest heartbeat
 	input(&p.detector, p.cfg.Clock(), heartbeat)
 
 	stateChanged := p.detector.Last.State != stateBefore
-	answerIsDue := p.detector.Last.Seq >= p.sent.Echo.Seq+answerEvery
+	lastAnswered := p.lastSent.Echo.Seq
+	answerIsDue := p.detector.Last.Seq >= lastAnswered+answerEvery
 	contactMayBeBack := p.decision.Facts.Contact != pair.InTouch
 	if stateChanged || answerIsDue || contactMayBeBack {
 		wake.Nudge(p.wakeup)
@@ -97,7 +100,7 @@ func (p *Loop) setPeer(peer string) {
 	}
 }
 
-// peerIsHeard reports whether a datagram has come within detect-within. The caller holds p.mu.
+// peerIsHeard reports whether a datagram has come within the failure timeout, detect-within. The caller holds p.mu.
 func (p *Loop) peerIsHeard() bool {
 	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
 }

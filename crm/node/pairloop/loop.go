@@ -7,11 +7,13 @@
 //
 // Some terms:
 //
-//	CIB     the cluster's configuration and status, which raft's log replicates
-//	DC      the node that plans and gives orders
-//	branch  a private copy of the CIB, on which a machine works until the peer is back or proven off
-//	armed   the machine has every committed change, and so may fence its peer
-//	dirty   the machine has started or stopped resources on a branch, which the shared log does not know yet
+//	CIB       the cluster's configuration and status, which raft's log replicates
+//	DC        the node that plans and gives orders
+//	branch    a private copy of the CIB, on which a machine works ("is apart") until the peer is back or proven off
+//	armed     the machine has every committed change, and so may fence its peer
+//	dirty     the machine has started or stopped resources on a branch, which the shared log does not know yet
+//	lease     the time for which a node may run resources; if the daemon stops renewing it, they are stopped
+//	ride-out  a grace period after the lease, in which the resources that are costly to move keep running
 //
 // The loop must never wait for the disk or the network, because a late heartbeat may get this machine fenced. Whatever
 // takes time runs as a job (jobs.go). step.go has one round of the loop.
@@ -90,28 +92,28 @@ type Loop struct {
 	mu       sync.Mutex // guards the rest, except for loopState
 	peer     string
 	detector pair.Detector  // follows the peer's heartbeats
-	sent     pair.Heartbeat // this machine's last heartbeat
+	lastSent pair.Heartbeat // this machine's last heartbeat
 	marks    Marks
 
 	// The loop sets these after each decision.
 	decision    pair.Decision
-	scope       *pair.Scope // what may run on the branch; nil without a branch
-	reunions    pair.Reunions
+	scope       *pair.Scope   // what may run on the branch; nil without a branch
+	reunions    pair.Reunions // counts how often the two have rejoined
 	tieBreakers []string      // the configured third hosts, whose answer shows that this machine's network works
-	rideOutCap  time.Duration // when the grace period after a self-granted lease ends at the latest; 0 for no limit
-	turnEnds    time.Duration // when this machine's turn to fence ends
+	rideOutCap  time.Duration // when the ride-out ends at the latest; 0 for no limit
+	turnEndsAt  time.Duration // when this machine's time slot for fencing ends; see proof.go
 
 	restartTime time.Duration // how long a restart of the daemon on a branch may take; see Pause
 
 	// What is known about the network.
-	prechecked precheckResult
-	learned    learnedNetwork
-	beacons    beaconConfig
-	cables     cableCheck
+	prechecked precheckResult // whether the third hosts answer; see precheck.go
+	learned    learnedNetwork // who answers ARP; see segment.go
+	beacons    beaconConfig   // how to reach the peer by broadcast; see beacon.go
+	cables     cableCheck     // see cables.go
 
 	// The evidence that this machine's data is stale; see stale.go.
-	stale             pair.StaleWatch
-	peerMayHaveServed time.Time // the time of the last survey for which [pair.Survey.PeerMayServe] held
+	staleWatch        pair.StaleWatch
+	peerMayHaveServed time.Time // when a probe last showed that the silent peer might be serving clients
 
 	findings
 	loopState
@@ -123,24 +125,24 @@ type findings struct {
 	wholeLogCIB   *cib.CIB // nil until then
 	wholeLogIndex uint64
 
-	earlierBootAmendments pair.Amendments // see Marks; emptied when the log has them
-	rollbackUnsaved       bool            // the disk lacks Marks.Rollback
-	spared                lease.Spared    // see spared.go
+	earlierBootAmendments pair.Amendments // configuration changes from before a reboot, until the log has them
+	rollbackUnsaved       bool            // this machine was restored from a snapshot; the disk lacks that fact
+	sparedList            lease.Spared    // what keeps running when the lease ends; see spared.go
 
-	leaving    bool // between Resign and Stay
-	revoked    bool // the peer has refused this machine's certificate
-	meetResult pair.MeetResult
+	shuttingDown bool            // between Resign and Stay
+	revoked      bool            // the peer has refused this machine's certificate
+	meetResult   pair.MeetResult // of the last attempt to rejoin; see meeting.go
 
-	survey     pair.Survey
+	survey     pair.Survey   // the last probe of the network while the peer is silent
 	pingSentAt time.Duration // of the newest ping that a tie-breaker has answered; 0 for never
 	lastBeacon receivedBeacon
 
-	power           pair.Power
-	proof           pair.Proof      // that the peer is off
-	fencingRecord   command.Fencing // the record of that proof, for the log
-	fencingsRunning int             // of the peer
-	attemptEnded    bool            // the loop's own attempt to fence is over
-	attemptFailure  string          // why it failed
+	power             pair.Power      // which machine is on, according to the fence devices
+	proof             pair.Proof      // that the peer is off
+	fencingRecord     command.Fencing // the record of that proof, for the log
+	fencingsRunning   int             // of the peer
+	fenceAttemptEnded bool            // the loop's own attempt to fence is over
+	fenceError        string          // why it failed
 }
 
 // newestCIB returns the CIB that raft has applied, or that of the whole log if that is newer.
@@ -153,13 +155,13 @@ func (f *findings) newestCIB(applied store.Snapshot) *cib.CIB {
 
 // loopState is what only the loop's goroutine uses.
 type loopState struct {
-	machine      pair.Machine
-	jobs         jobs
-	lastStepAt   time.Duration
-	pendingAttrs []command.AttrChange // the attribute changes of the last branch, until the log has them
-	earlierOwned map[string]bool      // the instances that an earlier branch could run, until this one may too
-	settings     settingsCache
-	sparedInputs sparedInputs
+	machine          pair.Machine
+	jobs             jobs
+	lastStepAt       time.Duration
+	pendingAttrs     []command.AttrChange // the attribute changes of the last branch, until the log has them
+	earlierBranchOwn map[string]bool      // the instances that an earlier branch could run, until this one may too
+	settings         settingsCache
+	sparedInputs     sparedInputs
 }
 
 // New makes a Loop. The store must not run yet, because its log may be one that the peer must not get.
@@ -175,10 +177,10 @@ func New(cfg Config) *Loop {
 	role, peer := voteRoleOf(cfg.Store)
 	p.peer = peer
 	p.earlierBootAmendments = cfg.Marks.earlierBootAmendments
-	p.stale = pair.NewStaleWatch(cfg.Store.LastIndex())
+	p.staleWatch = pair.NewStaleWatch(cfg.Store.LastIndex())
 	p.loadSegment()
 	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed)
-	p.applyTransition(pair.Decision{}, p.decision)
+	p.applyTransition(pair.Decision{}, p.decision) // may cut raft off before it has sent anything
 	return p
 }
 
@@ -234,17 +236,17 @@ func (p *Loop) Tick() {
 	}
 }
 
-// change calls set under the lock, and wakes the loop.
-func (p *Loop) change(set func()) {
+// setAndWake calls set under the lock, and wakes the loop.
+func (p *Loop) setAndWake(set func()) {
 	p.mu.Lock()
 	set()
 	p.mu.Unlock()
 	wake.Nudge(p.wakeup)
 }
 
-// changeIfActive is change for a job. It drops the result of a job that has been cancelled.
-func (p *Loop) changeIfActive(job context.Context, set func()) {
-	p.change(func() {
+// setUnlessCancelled is setAndWake for a job. It drops the result of a job that has been cancelled.
+func (p *Loop) setUnlessCancelled(job context.Context, set func()) {
+	p.setAndWake(func() {
 		if job.Err() == nil {
 			set()
 		}
@@ -278,6 +280,7 @@ func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, condition func() bo
 func (p *Loop) Mode() pair.Mode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The peer's last heartbeat counts only while it is recent.
 	peerIsDirty := p.detector.Last.Dirty && p.peerIsHeard()
 	return p.decision.Mode(p.report(), p.scope, p.hasUncommittedChanges(), peerIsDirty)
 }
@@ -293,14 +296,14 @@ func (p *Loop) report() pair.Report {
 		Peer:              p.peer,
 		State:             p.decision.State,
 		Facts:             p.decision.Facts,
-		FenceError:        p.attemptFailure,
+		FenceError:        p.fenceError,
 		Proxied:           p.learned.proxiedText,
 		TieBreakers:       strings.Join(p.tieBreakers, ", "),
 		TieBreakersSilent: p.lastPrecheck().TieBreaker == pair.Unanswered,
 		TakesIn:           pair.WholeSeconds(p.decision.TakesIn),
 		Exposure:          p.exposure(),
 	}
-	// The option may have been corrected since the last check.
+	// Warn of a tie-breaker that is this machine's own address, unless the option was corrected after the last check.
 	if slices.Contains(p.tieBreakers, p.prechecked.localTieBreaker) {
 		r.OwnTieBreaker = p.prechecked.localTieBreaker
 	}
@@ -327,12 +330,12 @@ func (p *Loop) Reunions() pair.Reunions {
 func (p *Loop) Resign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.NoProgressTimeout)
 	defer cancel()
-	p.change(func() { p.leaving = true })
+	p.setAndWake(func() { p.shuttingDown = true })
 	p.await(ctx, func() bool { return p.decision.ResignationIsOver() })
 }
 
-// Pause prepares a restart of the daemon on a branch. No DC can grant a longer lease for it there, so the daemon grants
-// that itself. It returns false if the machine is not on a branch.
+// Pause prepares a restart of the daemon on a branch, so that the resources keep running for restartTime. No DC can
+// grant a longer lease there, so the daemon grants that itself. It returns false if the machine is not on a branch.
 func (p *Loop) Pause(restartTime time.Duration) (onBranch bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -345,15 +348,16 @@ func (p *Loop) Pause(restartTime time.Duration) (onBranch bool) {
 }
 
 // Stay cancels Resign and Pause.
-func (p *Loop) Stay() { p.change(func() { p.leaving, p.restartTime = false, 0 }) }
+func (p *Loop) Stay() { p.setAndWake(func() { p.shuttingDown, p.restartTime = false, 0 }) }
 
 // renewOwnLease renews or ends the lease that the daemon grants itself. It needs one if the peer may take resources
 // over without fencing: should the daemon hang, the lease ends and those resources stop. The caller holds p.mu.
 func (p *Loop) renewOwnLease() {
-	if p.decision.Actions.HeldLease > pair.Nothing {
+	if peerMayTakeOver := p.decision.Actions.HeldLease > pair.Nothing; peerMayTakeOver {
 		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.restartTime))
 	} else {
-		p.cfg.Permit.Hold(0)
+		const noOwnLease = 0
+		p.cfg.Permit.Hold(noOwnLease)
 	}
 	p.cfg.Permit.CapRideOut(p.rideOutCap)
 }

@@ -55,9 +55,9 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 				f.execute(id, start)
 			}
 			theirs := pair.Heartbeat{State: c.peer}
-			f.sent.State = pair.Meeting
+			f.lastSent.State = pair.Meeting
 			if c.heavier {
-				f.sent.Weight = pair.Weight{Active: 4}
+				f.lastSent.Weight = pair.Weight{Active: 4}
 			} else {
 				theirs.Weight = pair.Weight{Active: 4}
 			}

@@ -14,17 +14,20 @@ import (
 // This file lists the resources that were running on this machine when it lost its peer. The peer cannot have those, so
 // this machine may restart them without proof that the peer is off (rule P6).
 //
-// The list maps each instance to whether it was promoted. It is saved, so that it outlasts a restart of the daemon.
+// The list maps each instance to whether it was promoted: {"vip": false, "drbd:0": true} means that both were running.
+// It is saved, so that it outlasts a restart of the daemon.
 
-// ownInstances makes the list from what is active now. record is this node's in the replicated status.
+// ownInstances makes the list from what the executor has as active, which means "may be running". record is this node's
+// in the replicated status, and has the history of its operations.
 func (p *Loop) ownInstances(record command.NodeRecord) map[string]bool {
 	own := map[string]bool{}
 	for _, active := range p.cfg.Executor.Active() {
 		history := record.History(active.ID)
 		last := history.Last()
-		// Being active is not enough: a failed probe makes a resource active too, although the peer may have it.
+		// Being active is not enough: a failed probe makes a resource active too, although the peer may have it. It
+		// must be known to run, or its last operation must have found it running or tried to start it.
 		startedHere := active.Role >= executor.RoleStarted || last.Running() || last.Action() == resources.ActionStart
-		// Even a migration that has failed may have reached the peer.
+		// A resource that has begun a live migration may be on the peer, even if the migration has failed.
 		mayHaveLeft := active.Leaving || history.Migration(resources.ActionMigrateTo).Exists()
 		if startedHere && !mayHaveLeft {
 			own[active.ID] = active.Role == executor.RolePromoted
@@ -36,8 +39,9 @@ func (p *Loop) ownInstances(record command.NodeRecord) map[string]bool {
 // noteOwned is the name under which the store keeps an ownNote.
 const noteOwned = "owned"
 
-// ownNote is the list on disk. It is written before [Marks.Dirty] is set, and is valid while that mark lasts, because
-// the cluster moves no resource then.
+// ownNote is the list on disk. It is written just before the machine is marked as dirty, which means that it has
+// started or stopped resources without the cluster's knowledge. The cluster moves no resource while that mark lasts, so
+// the list stays valid for as long.
 type ownNote struct {
 	Boot uint64          `json:"boot"` // a reboot voids the list
 	Own  map[string]bool `json:"own"`
@@ -62,14 +66,14 @@ func readOwnInstances(s *store.Store, boot uint64) (map[string]bool, error) {
 // saveOwnInstances saves the list that is in force without the peer, or an empty list if there is none.
 func (p *Loop) saveOwnInstances() error {
 	note := ownNote{Boot: controller.Boot(p.cfg.Incarnation)}
-	if scope := p.Mode().Scope; scope != nil {
+	if scope := p.Mode().Scope; scope != nil { // there is a scope only while the machine works without its peer
 		note.Own = scope.Own
 	}
 	text, err := json.Marshal(note)
 	if err != nil {
 		return err
 	}
-	p.change(func() { p.marks.ownInstances = note.Own })
+	p.setAndWake(func() { p.marks.ownInstances = note.Own })
 	return p.cfg.Store.SetTextNote(noteOwned, text)
 }
 

@@ -31,7 +31,8 @@ type precheckResult struct {
 	neighbour         pair.Answer // whether a tie-breaker or router on the network of the virtual IPs answers ARP
 }
 
-// lastPrecheck returns that result as a Survey. The caller holds p.mu.
+// lastPrecheck returns that result in the form of a Survey, the probe that is made after a failure, so that the two can
+// be compared. The caller holds p.mu.
 func (p *Loop) lastPrecheck() (survey pair.Survey) {
 	survey.Neighbour = p.prechecked.neighbour
 	// The lists differ if the option has changed since the check.
@@ -44,7 +45,7 @@ func (p *Loop) lastPrecheck() (survey pair.Survey) {
 // keepPrechecking repeats the precheck until ctx ends. While a NIC is silent, it checks the NICs much more often than
 // the rest.
 func (p *Loop) keepPrechecking(ctx context.Context) {
-	defer p.cfg.Wire.SetSilences(nil) // without the peer, the survey judges the network
+	defer p.cfg.Wire.SetSilences(nil) // the verdicts on the NICs need the peer's help, so they end with the contact
 	var (
 		verdicts      nicVerdicts
 		silentBefore  []string // the tie-breakers, if none answered at the last check
@@ -52,7 +53,7 @@ func (p *Loop) keepPrechecking(ctx context.Context) {
 	)
 	for {
 		peer, tieBreakers := p.peerAndTieBreakers()
-		attached := p.findAttachments(p.addresses(peer), tieBreakers)
+		attached := p.findAttachments(p.addresses(peer), tieBreakers) // the virtual IPs and their NICs
 		silentLinks := p.silentLinks(peer)
 		var anySilentNIC bool
 		verdicts, anySilentNIC = p.checkNICs(ctx, peer, attached, verdicts)
@@ -66,7 +67,7 @@ func (p *Loop) keepPrechecking(ctx context.Context) {
 		p.checkCables(ctx, peer, attached)
 		silentBefore = p.checkThirdHosts(ctx, attached, tieBreakers, silentBefore)
 		lastFullCheck = time.Now()
-		if !anySilentNIC {
+		if !anySilentNIC { // otherwise the next round makes the short pause, above
 			p.awaitNextPrecheck(ctx, peer, silentLinks, verdicts)
 		}
 		if ctx.Err() != nil {
@@ -81,19 +82,20 @@ func (p *Loop) peerAndTieBreakers() (peer string, tieBreakers []string) {
 	return p.peer, p.tieBreakers
 }
 
-// checkThirdHosts updates p.prechecked. It returns the tie-breakers if none has answered, which is silentBefore in the
-// next call.
+// checkThirdHosts pings the tie-breakers, asks the neighbours by ARP, and updates p.prechecked. It returns the
+// tie-breakers if none has answered, and the caller passes that as silentBefore the next time. One silent check may be
+// a hiccup, so it takes two in a row to cause a warning.
 func (p *Loop) checkThirdHosts(
 	ctx context.Context, attached attachments, tieBreakers, silentBefore []string,
 ) (silentNow []string) {
 	awaitNeighbour := p.startResolving(ctx, attached.neighbours(), p.cfg.Timing.DetectWithin)
 	answer := p.ping(ctx, tieBreakers)
 	local := ""
-	if i := slices.IndexFunc(tieBreakers, p.cfg.Wire.Has); i >= 0 {
+	if i := slices.IndexFunc(tieBreakers, p.cfg.Wire.Has); i >= 0 { // Has: the address is on this machine
 		local = tieBreakers[i]
 	}
 	neighbour := awaitNeighbour()
-	p.changeIfActive(ctx, func() { p.prechecked.neighbour = neighbour })
+	p.setUnlessCancelled(ctx, func() { p.prechecked.neighbour = neighbour })
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -35,10 +35,10 @@ func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	default:
 		err = p.cfg.Fence(ctx, peer, reason)
 	}
-	p.changeIfActive(ctx, func() {
-		p.attemptEnded = true
+	p.setUnlessCancelled(ctx, func() {
+		p.fenceAttemptEnded = true
 		if err != nil {
-			p.attemptFailure = err.Error()
+			p.fenceError = err.Error()
 		}
 	})
 }
@@ -47,7 +47,8 @@ func (p *Loop) fenceReason() string {
 	p.mu.Lock()
 	facts := p.decision.Facts
 	p.mu.Unlock()
-	if facts.Contact == pair.InTouch && facts.PeerStops != pair.NoStops {
+	peerIsStillStopping := facts.PeerStops != pair.NoStops // its heartbeats say that its stops are unfinished
+	if facts.Contact == pair.InTouch && peerIsStillStopping {
 		return "it could not stop its resources after its lease had ended"
 	}
 	return "it stopped answering at " + time.Now().Add(-p.peerSilence()).UTC().Format(time.TimeOnly) + " UTC"
@@ -55,7 +56,7 @@ func (p *Loop) fenceReason() string {
 
 // Turn waits for this machine's turn to fence, and returns a context that ends with it.
 func (p *Loop) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
-	p.await(ctx, func() bool { return p.turnEnds > p.cfg.Clock() })
+	p.await(ctx, func() bool { return p.turnEndsAt > p.cfg.Clock() })
 	turn, end := context.WithCancel(ctx)
 	go func() {
 		defer end()
@@ -69,28 +70,31 @@ func (p *Loop) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
 func (p *Loop) turnTimeLeft() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.turnEnds - p.cfg.Clock()
+	return p.turnEndsAt - p.cfg.Clock()
 }
 
-// askPower polls the fence devices until they report the peer as off, then asks them whether this machine is on. Those
-// answers may allow a fencing before the turns begin (rule P16).
+// askPower polls the fence devices until they report the peer as off, then asks them whether this machine is on. A peer
+// that is off cannot fence back, so those answers may allow a fencing before the turns begin (rule P16). The second
+// question exposes a device that reports both machines as off.
 func (p *Loop) askPower(ctx context.Context, peer string) {
 	if !p.cfg.AwaitOff(ctx, peer) {
 		return
 	}
-	p.changeIfActive(ctx, func() { p.power.PeerOff = true })
+	p.setUnlessCancelled(ctx, func() { p.power.PeerOff = true })
 	// The first answer may be enough to fence, so leave the device free for one step of the loop.
 	if !wake.Sleep(ctx, p.cfg.Timing.Beat) {
 		return
 	}
 	on := p.cfg.SeenOn(ctx)
-	p.changeIfActive(ctx, func() { p.power.SelfOn = on })
+	p.setUnlessCancelled(ctx, func() { p.power.SelfOn = on })
 }
 
 // isNeededPeer reports whether a node is the peer, and the log cannot commit without it.
 func (p *Loop) isNeededPeer(node string) bool { return p.Mode().Needs(node) }
 
-// BeginFencing must be called before any node is fenced. Call end afterwards, with the record of a success or with nil.
+// BeginFencing must be called before any node is fenced, so that a success counts as proof if the node is the peer.
+// from says whether a device or an administrator gives the word. Call end afterwards, with the record of a success or
+// with nil.
 func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
 	if !p.isNeededPeer(node) {
 		return func(*command.Fencing) {}
@@ -100,7 +104,7 @@ func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fe
 	proof := pair.Proof{From: from, Boot: p.peerBoot()} // it is void if the peer boots again
 	p.fencingsRunning++
 	return func(success *command.Fencing) {
-		p.change(func() {
+		p.setAndWake(func() {
 			p.fencingsRunning--
 			if success != nil {
 				p.proof, p.fencingRecord = proof, *success
@@ -116,9 +120,14 @@ func (p *Loop) peerBoot() uint64 {
 	return controller.Boot(max(inHeartbeat, inLog))
 }
 
-// Outlast returns the context for a fencing that the leader has ordered. ctx ends with the leader's term, and the
-// peer's death ends that term before the device has answered. So for the peer, the result outlasts ctx until the peer
-// is heard again or this machine has taken over.
+// Outlast returns the context for a fencing that the raft leader has ordered. ctx ends with the leader's term. If the
+// node is the peer, that comes too soon:
+//
+//  1. The device cuts the peer's power.
+//  2. Raft loses its majority, so the term and ctx end.
+//  3. The device reports its success, which is the proof that this machine needs.
+//
+// So for the peer, the returned context outlasts ctx, until the peer is heard again or this machine takes over.
 func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
 	if !p.isNeededPeer(node) {
 		return ctx, func() {}
@@ -129,7 +138,8 @@ func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, rel
 		p.await(fencing, func() bool {
 			now := p.cfg.Clock()
 			lastHeard := now - p.detector.Silence(now)
-			return lastHeard > lateArrivalsUntil || p.decision.State.Sole()
+			peerIsAlive := lastHeard > lateArrivalsUntil
+			return peerIsAlive || p.decision.State.Sole() // Sole: this machine is the only voter, or about to be
 		})
 		cancel(context.Cause(ctx))
 	})
@@ -171,6 +181,7 @@ func (p *Loop) PeersAddress(ctx context.Context, node string) (_ pair.Claim, inU
 		return pair.Claim{}, false
 	}
 	const takeover = pair.Everything // a confirmation hands over the data too
+	// segment has the MAC addresses of the peer, and of the routers that answer for other hosts.
 	segment := p.segment()
 	probes := p.probeAddresses(ctx, p.addresses(node), segment, takeover)
 	survey := segment.Summarize(probes, takeover)

@@ -79,9 +79,9 @@ func TestFencingNeedsAWorkingDisk(t *testing.T) {
 			}
 			c.change(f)
 			f.fence(t.Context(), "b", time.Second)
-			if fenced != c.want || !f.attemptEnded {
+			if fenced != c.want || !f.fenceAttemptEnded {
 				t.Errorf("fenced is %t (%s), want %t; the attempt has ended: %t",
-					fenced, f.attemptFailure, c.want, f.attemptEnded)
+					fenced, f.fenceError, c.want, f.fenceAttemptEnded)
 			}
 		})
 	}
@@ -92,7 +92,7 @@ func TestFenceAgentRunsOnlyInItsTurn(t *testing.T) {
 	withFixture(t, "from 2 s to 5 s", func(t *testing.T, f *fixture) {
 		began := time.Now()
 		time.AfterFunc(2*time.Second, func() {
-			f.change(func() { f.turnEnds = f.cfg.Clock() + 3*time.Second })
+			f.setAndWake(func() { f.turnEndsAt = f.cfg.Clock() + 3*time.Second })
 			f.stepDone.Ring()
 		})
 		turn, end := f.Turn(t.Context())

@@ -34,7 +34,7 @@ type learnedNetwork struct {
 	segment     pair.Segment // the MAC addresses of the peer and of the proxies
 	proxiedIPs  []string     // the virtual IPs that a proxy answers for
 	proxiedText string       // the same for display, with those that the peer has found
-	peerInfo    pair.NetInfo
+	peerInfo    pair.NetInfo // what the peer has last reported about itself
 }
 
 // segment returns what has been learned, with this machine's own MAC addresses as they are now.
@@ -61,8 +61,8 @@ func (p *Loop) learnSegment(ctx context.Context, peer string) {
 			}
 		}
 		segment := p.segment()
-		p.changeIfActive(ctx, func() {
-			p.cfg.Wire.SetProxies(segment.Proxies)
+		p.setUnlessCancelled(ctx, func() {
+			p.cfg.Wire.SetProxies(segment.Proxies) // their answers do not keep a virtual IP from starting
 			p.learned.proxiedIPs = proxiedIPs
 			p.learned.proxiedText = segment.Describe(slices.Concat(proxiedIPs, peerInfo.Proxied))
 		})
@@ -73,8 +73,9 @@ func (p *Loop) learnSegment(ctx context.Context, peer string) {
 
 // learnAddress probes one virtual IP, and reports whether a proxy has answered.
 //
-// It skips an address that is not up, because the probe would fail the duplicate detection of its start. The address
-// must still be up after the probe: only then is a third host that has answered surely a proxy.
+// It skips an address that is not up on either machine. A machine that is just starting it checks by ARP that nobody
+// else has it, and the probe would make that check fail. The address must still be up after the probe: only then is a
+// third host that has answered surely a proxy.
 func (p *Loop) learnAddress(ctx context.Context, peer string, address address) (proxied bool) {
 	isUp := func() bool {
 		if address.activeHere {
@@ -90,7 +91,7 @@ func (p *Loop) learnAddress(ctx context.Context, peer string, address address) (
 		return false
 	}
 	segment, proxied := p.segment().Learn(probe)
-	p.changeIfActive(ctx, func() { p.learned.segment = segment })
+	p.setUnlessCancelled(ctx, func() { p.learned.segment = segment })
 	return proxied
 }
 
@@ -106,8 +107,9 @@ func (p *Loop) NetInfo() pair.NetInfo {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	info.Proxied = p.learned.proxiedIPs
-	info.Spares = p.cables.ownAddresses
-	info.WantsBeacon = p.cables.checksWithoutBeacon > 0
+	// These two serve the check of the cabling (cables.go).
+	info.Spares = p.cables.ownAddresses                 // its own addresses on the networks of the virtual IPs
+	info.WantsBeacon = p.cables.checksWithoutBeacon > 0 // it is waiting for a test broadcast from the peer
 	return info
 }
 
@@ -117,7 +119,7 @@ func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
 	if err != nil {
 		return pair.NetInfo{}
 	}
-	p.changeIfActive(ctx, func() {
+	p.setUnlessCancelled(ctx, func() {
 		p.learned.segment = p.learned.segment.WithPeerInfo(info)
 		p.learned.peerInfo = info
 	})

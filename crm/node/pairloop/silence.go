@@ -15,7 +15,11 @@ import (
 //
 // On that NIC, the machine probes a third host and the peer. It also asks the peer whether the network works from its
 // side, so that a dead switch is not blamed on the NIC. [pair.Silence.Next] turns the answers into a verdict. The agent
-// of the virtual IP then avoids a silent NIC.
+// of the virtual IP then avoids a silent NIC. The verdicts are:
+//
+//	Heard     a host answers on the NIC, or nothing speaks against it
+//	Unproven  it has been down, and the peer has not been heard on it since; no address fails back to it
+//	CutOff    nobody answers on it, although the peer reaches a third host on that network; it counts as down
 
 // PathView is the URL path of the request for the peer's [pair.PeersView].
 const PathView = "/rpc/pair/view"
@@ -29,6 +33,7 @@ type ViewRequest struct {
 type nicVerdicts = map[string]pair.Silence
 
 // checkNICs judges the NICs of the virtual IPs, given the last verdicts, and passes the new ones to the agents.
+// attached.nics[i] is the NIC of the virtual IP attached.addresses[i].
 func (p *Loop) checkNICs(
 	ctx context.Context, peer string, attached attachments, last nicVerdicts,
 ) (verdicts nicVerdicts, anySilent bool) {
@@ -46,7 +51,7 @@ func (p *Loop) checkNICs(
 		verdicts[nic.Device] = verdict
 		anySilent = anySilent || verdict != pair.Heard
 	}
-	p.changeIfActive(ctx, func() { p.cfg.Wire.SetSilences(verdicts) })
+	p.setUnlessCancelled(ctx, func() { p.cfg.Wire.SetSilences(verdicts) })
 	return verdicts, anySilent
 }
 
@@ -57,6 +62,7 @@ func (p *Loop) judgeNIC(ctx context.Context, peer string, attached attachments, 
 		return pair.Heard
 	}
 	thirdHost := p.askThirdHosts(ctx, attached, i)
+	// A third host's answer is enough to keep a good verdict. To revise a bad one, the peer is asked too.
 	if thirdHost == pair.Answered && last == pair.Heard {
 		return pair.Heard
 	}
@@ -107,7 +113,7 @@ func (p *Loop) View(ctx context.Context, request ViewRequest) (view pair.PeersVi
 func (p *Loop) probePeer(ctx context.Context, peer, device string, address address) pair.Answer {
 	overLink := p.linkAnswer(peer, device)
 	p.mu.Lock()
-	peerIP := p.learned.peerInfo.Spares[address.ip()]
+	peerIP := p.learned.peerInfo.Spares[address.ip()] // as the peer has reported it; "" if it has none there
 	p.mu.Unlock()
 	if overLink == pair.Answered || peerIP == "" {
 		return overLink

@@ -16,17 +16,18 @@ func (p *Loop) Rollback() uint64 {
 	return p.marks.Rollback
 }
 
-// LeftBehind returns the last span in which a peer that was out of reach may have served clients; zero if there was
-// none.
+// LeftBehind returns the last span in which a peer that was out of reach may have served clients, and so changed its
+// copy of the data. Both times are zero if there was none.
 func (p *Loop) LeftBehind() (from, until time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// If this machine was paused and has not been in touch since, the span lasts from the pause until now.
-	if pausedAt, paused := p.stale.PausedAt(); paused {
+	if pausedAt, paused := p.staleWatch.PausedAt(); paused {
 		ago := p.cfg.Clock() - pausedAt
 		return time.Now().Add(-ago), time.Now()
 	}
-	// Otherwise only one moment is known: that of the last network probe which left it possible.
+	// Otherwise only one moment is known: when a probe last found that the silent peer answered for a virtual IP, or
+	// that this machine had no network.
 	return p.peerMayHaveServed, p.peerMayHaveServed
 }
 
@@ -34,13 +35,13 @@ func (p *Loop) LeftBehind() (from, until time.Time) {
 func (p *Loop) noteRollback() {
 	p.cfg.Log.Warn("this machine was restored from a snapshot: its peer remembers a later state of it")
 	p.marks.Rollback = uint64(time.Now().UnixNano())
-	p.rollbackUnsaved = true
+	p.rollbackUnsaved = true // makes the loop start saveRollbackWithRetries
 }
 
 // saveRollback writes that record to disk, so that a restart of the daemon does not forget it.
 func (p *Loop) saveRollback() error {
 	err := p.cfg.Store.SetNote(noteRollback, p.Rollback())
-	p.change(func() {
+	p.setAndWake(func() {
 		if err == nil {
 			p.rollbackUnsaved = false
 		}

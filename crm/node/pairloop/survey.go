@@ -50,10 +50,13 @@ func (p *Loop) surveyOnce(
 	tieBreaker := p.ping(ctx, settings.TieBreakers)
 
 	addresses := p.addresses(peer) // again, because the pings may have taken a while
+	// segment has the MAC addresses of the peer, and of the routers that answer for other hosts.
 	segment := p.segment()
 	probes := p.probeAddresses(ctx, addresses, segment, settings.Takeover)
-	beacon := p.peerBeacon()
+	beacon := p.peerBeacon() // the peer's last broadcast, which may arrive although the cluster links are down
 	for i, address := range addresses {
+		// Silence for an address shows that it is free to take only if it has been in use, and the peer does not
+		// claim it in its beacon (rule P25).
 		everUsed[address.id] = everUsed[address.id] || address.recordedOnEither
 		probes[i].Used = everUsed[address.id]
 		probes[i].InBeacon = beacon.Runs(i)
@@ -65,16 +68,19 @@ func (p *Loop) surveyOnce(
 	// The probes count only if the carrier was there both before and after them.
 	attachedAfter := p.findAttachments(addresses, nil)
 	survey.NoCarrier = attachedBefore.uplinks().NoCarrier() || attachedAfter.uplinks().NoCarrier()
-	survey.Received = attachedAfter.uplinks().Received()
+	survey.Received = attachedAfter.uplinks().Received() // counts the incoming packets
+	// These go into this machine's beacon: the virtual IPs whose network is down here, and those that run here.
 	survey.Lacks, survey.Holds = attachedAfter.lacksAndHolds()
 	if lostSomeNetwork := survey.Lacks != 0; lostSomeNetwork {
+		// Giving those addresses up helps only if the peer could start them.
 		survey.Movable = p.movableAddresses(addresses, pair.Taker{Name: peer, Reach: settings.Takeover})
 	}
 
-	p.changeIfActive(ctx, func() {
+	p.setUnlessCancelled(ctx, func() {
+		// The answers that the survey has ignored must not keep the agent from starting the address either.
 		p.cfg.Wire.SetProxies(segment.IgnoredMACs(probes, settings.Takeover))
 		p.survey = survey
-		if survey.PeerMayServe(p.lastPrecheck()) {
+		if survey.PeerMayServe(p.lastPrecheck()) { // then the data here may be stale; see stale.go
 			p.peerMayHaveServed = time.Now()
 		}
 		p.beacons = attachedAfter.beaconConfig(p.cfg.Name, peer)
@@ -84,8 +90,8 @@ func (p *Loop) surveyOnce(
 // maxParallelProbes is how many addresses are asked for at the same time.
 const maxParallelProbes = 64
 
-// probeAddresses finds out who answers for each virtual IP. takeover is what depends on the result: the more it covers,
-// the more answers count as the peer's.
+// probeAddresses finds out who answers for each virtual IP. takeover says what this machine would take over if the peer
+// does not answer: only addresses, or data too. With data at risk, more kinds of answers count as the peer's.
 func (p *Loop) probeAddresses(
 	ctx context.Context, addresses []address, segment pair.Segment, takeover pair.Reach,
 ) (probes []pair.Probe) {
@@ -118,8 +124,9 @@ func (p *Loop) probeAddress(ctx context.Context, a address, segment pair.Segment
 	return probe
 }
 
-// keepPinging notes when the newest ping was sent that a tie-breaker has answered. A machine whose peer is gone counts
-// the grace period of its next network outage from that moment (rule P22).
+// keepPinging notes when the newest ping was sent that a tie-breaker has answered. A machine whose peer is gone may
+// keep its resources through a short outage of its network. That grace period counts from the last moment at which the
+// network is known to have worked, which is this one (rule P22).
 func (p *Loop) keepPinging(ctx context.Context, tieBreakers []string) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
@@ -130,7 +137,7 @@ func (p *Loop) keepPinging(ctx context.Context, tieBreakers []string) {
 				defer cancel()
 				sentAt := p.cfg.Clock()
 				if p.cfg.Wire.Ping(pinging, host) {
-					p.changeIfActive(ctx, func() { p.pingSentAt = max(p.pingSentAt, sentAt) })
+					p.setUnlessCancelled(ctx, func() { p.pingSentAt = max(p.pingSentAt, sentAt) })
 				}
 			})
 		}

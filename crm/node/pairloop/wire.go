@@ -33,7 +33,7 @@ type Wire interface {
 	MACs() []string
 	// SetProxies sets, for each virtual IP, whose ARP answers the agent ignores when it starts it. It never waits.
 	SetProxies(macs map[string][]string)
-	// SetSilences sets the devices that the agent must avoid. It never waits.
+	// SetSilences sets the devices that the agent must avoid, because nobody answers on them. It never waits.
 	SetSilences(byDevice map[string]pair.Silence)
 	// AwaitLinkLoss returns when one of some devices goes down, or when ctx ends.
 	AwaitLinkLoss(ctx context.Context, devices []string)
@@ -48,7 +48,7 @@ type Wire interface {
 	Ping(ctx context.Context, host string) bool
 	// Has reports whether a host's address is on this machine.
 	Has(host string) bool
-	// Cabling describes a device.
+	// Cabling says which physical cable a device uses, and which addresses it has.
 	Cabling(device string) pair.Cabling
 	// Broadcast sends a beacon (see beacon.go) to all hosts that a device reaches directly.
 	Broadcast(device string, beacon []byte) error
@@ -63,7 +63,7 @@ type address struct {
 
 	activeHere       bool // according to the executor
 	recordedOnPeer   bool // according to the replicated status
-	recordedOnEither bool
+	recordedOnEither bool // the status has it on the peer or on this machine
 }
 
 func (a address) ip() string { return a.params["ip"] }
@@ -79,7 +79,7 @@ func (p *Loop) addresses(peer string) (all []address) {
 	view := effective.Read(newest.Root(), time.Now())
 	onPeer := command.RecordOf(newest, peer).MayRun()
 	onSelf := command.RecordOf(newest, p.cfg.Name).MayRun()
-	onAuxiliaries := p.onAuxiliaries(newest)
+	onAuxiliaries := p.onAuxiliaries(newest) // on further nodes, which have no vote
 	for _, resource := range view.Resources() {
 		if !isSingleEnabledAddress(view, resource) {
 			continue
@@ -87,7 +87,8 @@ func (p *Loop) addresses(peer string) (all []address) {
 		id := resource.ID
 		a := address{id: id, activeHere: p.isActive(id), recordedOnPeer: slices.Contains(onPeer, id)}
 		// An answer for an address that another node runs says nothing about the peer.
-		if !a.activeHere && !a.recordedOnPeer && slices.Contains(onAuxiliaries, id) {
+		onEitherMachine := a.activeHere || a.recordedOnPeer
+		if !onEitherMachine && slices.Contains(onAuxiliaries, id) {
 			continue
 		}
 		a.recordedOnEither = a.recordedOnPeer || slices.Contains(onSelf, id)

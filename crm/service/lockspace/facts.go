@@ -32,7 +32,7 @@ type Machine struct {
 	FenceRequested bool  // its attribute "terminate" is set
 }
 
-// Local is a lockspace in this machine's kernel.
+// Local is a lockspace in this machine's kernel. A lockspace holds the locks of one GFS2 file system.
 type Local struct {
 	Name         string
 	HasID        bool // the step Prepare has given it its ID
@@ -49,7 +49,7 @@ type Local struct {
 // daemon restarts.
 type Memory struct {
 	IsStopped bool // it was stopped, and has not been started since
-	Round     int  // the round for which it was last stopped
+	Round     int  // the round (change of its members) for which it was last stopped
 }
 
 // CheckFencing returns an error unless the cluster's fencing is safe for GFS2. diskOnlyDevice names a fence device

@@ -2,7 +2,8 @@ package lockspace
 
 import "slices"
 
-// This file has the rules of fcntl(2) for the locks of one node. The kernel leaves such locks on GFS2 to the daemon.
+// This file has the rules of fcntl(2) for the locks of one node. On GFS2, a file system that several nodes mount at
+// once, the kernel leaves such locks to the daemon.
 
 // Lock is a POSIX lock on the bytes from Start to End, inclusive. Owner means something only on the lock's node.
 type Lock struct {
@@ -39,7 +40,8 @@ func (all Locks) Conflict(l Lock) *Lock {
 	return nil
 }
 
-// Without returns the set after l's owner has unlocked l's range. A lock that covers more is shortened or split.
+// Without returns the set after l's owner has unlocked l's range. A lock that covers more is shortened or split: 0-99
+// without 10-19 leaves 0-9 and 20-99.
 func (all Locks) Without(l Lock) (left Locks) {
 	for _, held := range all {
 		if !held.Meets(l) {
@@ -62,7 +64,8 @@ func (all Locks) Without(l Lock) (left Locks) {
 
 // With returns the set after l was granted. l absorbs its owner's adjacent and overlapping locks of the same mode.
 func (all Locks) With(l Lock) Locks {
-	widened := l // by one byte on each side, without overflow, so that it overlaps its neighbours
+	// Widen l by one byte on each side, so that it overlaps its neighbours. min and max keep it from wrapping around.
+	widened := l
 	widened.Start, widened.End = l.Start-min(l.Start, 1), max(l.End, l.End+1)
 	for _, held := range all {
 		if held.Meets(widened) && held.Exclusive == l.Exclusive {

@@ -11,7 +11,16 @@ import (
 // through the shared [Record], the kernel and [Memory].
 //
 // A lockspace holds the locks of one GFS2 file system. A round is one change of its members: all members stop the
-// lockspace, start it with the new list, and let their kernels recover. These rules keep that safe (see DESIGN.md):
+// lockspace, start it with the new list, and let their kernels recover. The record has each member's stage in the
+// round. When node B mounts a file system that A has mounted, the steps are:
+//
+//	B        Prepare, then Write: a new round with A and B, both at the stage StopRequested
+//	A and B  Stop, then Write: the stage Stopped
+//	A and B  when both are at Stopped: Start with the new list; B also lets its mount proceed (Admit)
+//	A and B  when the kernel has recovered, Write: the stage Recovered
+//
+// Each node writes its changes to a journal of its own, which another node must replay if it dies. These rules keep all
+// that safe (see DESIGN.md):
 //
 //	L1  No member starts a lockspace before all members have stopped it.
 //	L2  A node is deleted from the record only with proof that its boot has ended.
@@ -39,9 +48,9 @@ func Next(record Record, facts Facts) Step {
 
 // view is the input of one decision. Each of its methods that returns a Step returns the zero Step for "nothing to do".
 type view struct {
-	Record
-	Facts
-	me Node // the record's entry for this boot of this machine; zero if there is none yet
+	Record      // what the nodes have agreed on: Nodes, and the members of the Spaces
+	Facts       // what this machine finds: its Name, its kernel's lockspaces (Local), and the cluster's Machines
+	me     Node // the record's entry for this boot of this machine; zero if there is none yet
 }
 
 func newView(record Record, facts Facts) view {
@@ -63,6 +72,7 @@ func (v view) journalsLost(space string) bool {
 func (v view) removeDeadNode() Step {
 	for _, node := range v.Nodes {
 		machine, inCluster := v.Machines[node.Name]
+		// Both are times of the machine's last fencing: as it is now, and as it was when the node registered.
 		fencedSinceRegistered := machine.Fenced != node.Fenced
 		switch {
 		case node == v.me:
@@ -78,7 +88,7 @@ func (v view) removeDeadNode() Step {
 			return v.deleteNode(node, "has rebooted")
 		case !inCluster:
 			return v.deleteNode(node, "was removed from the cluster")
-		case machine.Off && fencedSinceRegistered:
+		case machine.Off && fencedSinceRegistered: // Off alone is no proof: a node that has left may still have mounts
 			return v.deleteNode(node, "was fenced")
 		}
 	}
@@ -98,6 +108,7 @@ func (v view) deleteNode(node Node, reason string) Step {
 	return step
 }
 
+// requestOwnFencing asks for the fencing of this machine if it has a fault, and has not asked yet.
 func (v view) requestOwnFencing() Step {
 	if why := v.fault(); why != "" && !v.Machines[v.Name].FenceRequested {
 		return Step{Verb: Fence, Why: why}
@@ -112,7 +123,7 @@ func (v view) fault() string {
 	for _, local := range v.Local {
 		kernelHasJoined := local.HasID && local.HasMembers
 		switch {
-		case local.Withdrawn:
+		case local.Withdrawn: // GFS2 has given the file system up
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", local.Name, v.Name)
 		case local.Unmounting:
 			continue // it writes nothing any more
@@ -177,7 +188,7 @@ func (v view) advanceRound(space Space) Step {
 	switch stage := space.Stage(v.me.ID); {
 	case local.Unmounting && !local.Withdrawn: // after a withdrawal the journal may be dirty: wait to be fenced (L7)
 		return v.leave(space, local)
-	case !local.HasID: // the lockspace was already unmounted, and another mount may have begun
+	case !local.HasID: // it was already unmounted: the kernel has no such lockspace, or only that of a new mount
 		return v.dropMembership(space)
 	case stage == StopRequested:
 		return v.stopForRound(space, local)
@@ -208,19 +219,21 @@ func (v view) dropMembership(space Space) Step {
 
 // stopForRound is the first half of a round: the member stops the lockspace, and then records that it has.
 func (v view) stopForRound(space Space, local Local) Step {
-	stoppedForThisRound := local.IsStopped && local.Round == space.Round
+	stoppedForThisRound := local.IsStopped && local.Round == space.Round // local.Round: that of this daemon's last Stop
 	if !stoppedForThisRound {
 		return stopStep(space)
 	}
 	return Step{Verb: Write, Record: v.withStage(space.Name, v.me.ID, Stopped)}
 }
 
-// startRound is the second half of a round. Its cases apply one after the other, as the round goes on.
+// startRound is the second half of a round, for a member at the stage Stopped. Its cases apply one after the other, as
+// the round goes on.
 func (v view) startRound(space Space, local Local) Step {
 	switch {
 	case local.Round != space.Round:
-		// The daemon has restarted. The previous one may have started the lockspace already, and it must not be
-		// started twice. So a new round begins (L8).
+		// The record says that this node has stopped for the round, but this daemon has not done that, so it has
+		// restarted. The previous one may have started the lockspace already, and it must not be started twice. So a
+		// new round begins (L8).
 		return Step{Verb: Write, Record: v.withRound(space.Name, space.Nodes())}
 	case space.awaitsStops(): // another member may still be running with the old list (L1)
 		return Step{}
@@ -276,12 +289,12 @@ func (v view) refusalReason(local Local) string {
 
 // register adds this boot to the record, which gives it a node ID, and then configures the kernel with that ID.
 func (v view) register() Step {
-	controldUnused := !v.ControldStarting && v.KernelID == 0
-	oldIDInUse := len(v.Local) > 0
+	controldUnused := !v.ControldStarting && v.KernelID == 0 // controld is the resource that enables the lock manager
+	oldIDInUse := len(v.Local) > 0                           // the kernel's ID must not change while it has lockspaces
 	if v.kernelConfigured() || controldUnused || oldIDInUse {
 		return Step{}
 	}
-	if v.me.ID != 0 {
+	if isRegistered := v.me.ID != 0; isRegistered {
 		return Step{Verb: Configure, Node: v.me}
 	}
 	if slices.ContainsFunc(v.Spaces, Space.awaitsStops) {
@@ -302,7 +315,8 @@ func (v view) join() Step {
 		case !local.HasID:
 			return Step{Verb: Prepare, Space: local.Name}
 		case len(space.Members) == 0:
-			// The first member creates the lockspace. With Space set, the other kernels are checked first (L5).
+			// The first member creates the lockspace. A Write that has Space set first makes sure that no other kernel
+			// has it (L5).
 			return Step{Verb: Write, Record: v.withRound(local.Name, []int{v.me.ID}), Space: local.Name}
 		case slices.ContainsFunc(space.Nodes(), isOffline):
 			continue // a new round would block all members until the offline one is back

@@ -42,12 +42,17 @@ type Space struct {
 	Members []Member `json:"members"`
 	// Journals carries over from round to round.
 	Journals Journals `json:"journals,omitempty"`
-	// Joiner is the node whose mount has begun this round, or 0. It cannot write before the round's recovery is over.
+	// Joiner is the node whose mount has begun this round, or 0. It cannot write before the round's recovery is over,
+	// so if it dies meanwhile, there is nothing in its journal to replay.
 	Joiner int `json:"joiner,omitempty"`
 }
 
 // Journals says whether the members' kernels know which GFS2 journal each member uses, and so can replay that of a
-// member that dies. A kernel forgets this during a recovery, until the recovery has reached all members (L9).
+// member that dies. A kernel forgets this during a recovery, until the recovery has reached all members (L9):
+//
+//	Known  -> Unsure  the last member has stopped, so the recovery may begin
+//	Unsure -> Known   the first member has recovered
+//	Unsure -> Lost    a member dies in between; all others must then be fenced
 type Journals string
 
 // The values of Journals.
@@ -176,7 +181,7 @@ func (r Record) withNode(n Node) Record {
 // withoutNode deletes a node. It begins a round in every lockspace, because all of them must be stopped before the
 // kernel is told of a failed node (L3).
 func (r Record) withoutNode(id int) Record {
-	next := r.nextVersion()
+	next := r.nextVersion() // beginRound changes next.Spaces, so the loop runs over those of r
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool { return n.ID == id })
 	for _, space := range r.Spaces {
 		// A member that dies during a recovery leaves a journal that nobody replays (L9).
@@ -202,7 +207,7 @@ func (r *Record) beginRound(old Space, members []int) {
 	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == old.Name })
 	space := Space{Name: old.Name, Round: r.Version, Journals: old.Journals}
 	for _, id := range members {
-		if !old.hasMember(id) {
+		if !old.hasMember(id) { // a round adds at most one node
 			space.Joiner = id
 		}
 		space.Members = append(space.Members, Member{Node: id, Stage: StopRequested})

@@ -1,6 +1,9 @@
 package lockspace
 
 // This file has the output of [Next]: one action on the replicated log or on the kernel's lock manager.
+//
+// A lockspace holds the locks of one GFS2 file system. Each change of its members is a numbered round, in which all of
+// them stop it and start it again. A "comm" is the kernel's name for the address of a node.
 
 // Step is one action for crm/service/dlm to execute. The list of verbs says which fields each one uses.
 type Step struct {
@@ -36,14 +39,14 @@ const (
 	Release    Verb = "release"     // forget the members and the ID of Space, and let its unmount proceed
 )
 
-// After returns the Memory of the step's lockspace once the step has been executed.
+// After returns what the daemon remembers of the step's lockspace once the step has been executed.
 func (s Step) After(before Memory) Memory {
 	switch s.Verb {
 	case Stop:
 		return Memory{IsStopped: true, Round: s.Round}
 	case Start:
-		return Memory{Round: before.Round}
-	case Prepare:
+		return Memory{Round: before.Round} // no longer stopped
+	case Prepare: // a new mount begins
 		return Memory{}
 	}
 	return before

@@ -5,8 +5,11 @@ import (
 	"strings"
 )
 
-// Waits returns a warning that names the nodes for which a lockspace waits, or "". An offline member is always
-// reported. An unfinished change of the members is reported only if tookTooLong is true.
+// Waits returns a warning that names the nodes for which a lockspace (the locks of one GFS2 file system) waits, or "".
+//
+// An offline member is always reported, because it keeps its locks. An unfinished change of the members is reported
+// only if tookTooLong is true. In such a change, each member's daemon first stops the lockspace, and then the kernels
+// recover together. The warning says which of the two is holding it up.
 func (r Record) Waits(space Space, machines map[string]Machine, tookTooLong bool) string {
 	members := r.names(space.Nodes())
 	for _, name := range members {
