@@ -39,31 +39,32 @@ const (
 	longestRest = 10 * time.Second
 )
 
-// responsibility says which problems a node announces, beside those that only it sees.
-type responsibility uint8
+// monitorRole says which problems a node announces, beside those that only it sees.
+type monitorRole uint8
 
 const (
-	following responsibility = iota // not the DC: no further problems
-	leading                         // the DC: all problems that follow from the CIB
-	cutOff                          // without quorum or the peer of a two-node cluster: that fact, and its own outages
+	roleFollower monitorRole = iota // not the DC: no further problems
+	roleDC                          // the DC: all problems that follow from the CIB
+	roleCutOff                      // without quorum, or without its only peer: that fact, and its own outages
 )
 
-func (m *problemMonitor) responsibility() responsibility {
-	if m.mode().Waits || !m.overview.local.hasQuorum() {
-		return cutOff
+func (m *problemMonitor) currentRole() monitorRole {
+	waitsForLostPeer := m.mode().Waits // in a two-node cluster
+	if waitsForLostPeer || !m.overview.local.hasQuorum() {
+		return roleCutOff
 	}
 	if m.store.DC().Active {
-		return leading
+		return roleDC
 	}
-	return following
+	return roleFollower
 }
 
 // monitorState is what the loop keeps from one round to the next.
 type monitorState struct {
-	role      responsibility
+	role      monitorRole
 	absent    []string // the offline nodes, if this node is the DC
 	evaluated cachedEvaluation
-	outages   lastOutages
+	outages   lastOutages // when each service was last found to be down
 
 	slowness   []problem.Problem // of this machine; too costly to find in each round
 	slownessAt time.Time
@@ -72,15 +73,15 @@ type monitorState struct {
 // run announces problems until ctx is done.
 func (m *problemMonitor) run(ctx context.Context) {
 	journalGrown := m.adoptFromEarlierRun()
-	m.history.requeueEnds()
-	state := &monitorState{role: following, outages: lastOutages{}}
+	m.history.requeueUnloggedEnds()
+	state := &monitorState{role: roleFollower, outages: lastOutages{}}
 	for wake.Next(ctx, announceEvery) {
 		select {
 		case <-journalGrown:
 			journalGrown = m.adoptFromEarlierRun()
 		default:
 		}
-		m.overview.liveness.poll(ctx, m.lostNodes())
+		m.overview.liveness.poll(ctx, m.lostNodes()) // probes whether their machines still answer
 		if contactMayReturn := m.overview.permit.RidesOut() || m.mode().RidingOut; contactMayReturn {
 			continue // raise no alert during the grace period after a loss of contact
 		}
@@ -91,11 +92,12 @@ func (m *problemMonitor) run(ctx context.Context) {
 
 // lostNodes returns the nodes that an administrator might be asked to confirm as off.
 func (m *problemMonitor) lostNodes() (nodes []string) {
-	if mode := m.mode(); mode.Waits {
+	if mode := m.mode(); mode.Waits { // a two-node cluster that waits for its lost peer
 		return []string{mode.Report.Peer}
 	}
 	for record := range command.Records(m.cib()) {
-		if !record.Online && !record.Gone() && record.Name != m.name {
+		mayStillRunResources := !record.Online && !record.Gone()
+		if mayStillRunResources && record.Name != m.name {
 			nodes = append(nodes, record.Name)
 		}
 	}
@@ -104,6 +106,7 @@ func (m *problemMonitor) lostNodes() (nodes []string) {
 
 // collect returns the problems that are present now, including some that another node announces.
 func (m *problemMonitor) collect(ctx context.Context, state *monitorState) []problem.Problem {
+	// These three ask other nodes, and leave the answers in m, where the search for problems reads them.
 	m.noteQuorum(ctx)
 	m.noteServing(ctx)
 	m.noteClock(ctx)
@@ -117,22 +120,23 @@ func (m *problemMonitor) collect(ctx context.Context, state *monitorState) []pro
 
 // announce enters the problems into the book, and passes what has changed to the alerts and the history.
 func (m *problemMonitor) announce(ctx context.Context, state *monitorState, found []problem.Problem) {
-	notYetServing := m.notYetServing(ctx, state.outages, found)
-	isLeftToDC := func(p problem.Problem) bool { return followsFromCIB(p) && state.role != leading }
+	notYetServing := m.notYetServing(ctx, state.outages, found) // restarted services that do not answer yet
+	isLeftToDC := func(p problem.Problem) bool { return followsFromCIB(p) && state.role != roleDC }
 	own := slices.DeleteFunc(slices.Clone(found), isLeftToDC)
 
 	m.mu.Lock()
 	m.book.Prolong(slices.Concat(found, notYetServing), time.Now()) // an outage lasts until clients are served again
-	changes := m.book.Step(own, time.Now())
+	changes := m.book.Step(own, time.Now())                         // what has begun, changed or ended
 	situation := alerts.Situation{At: time.Now(), Announced: m.book.Announced(), Changed: changes, Found: m.book.Open()}
 	m.mu.Unlock()
 
-	hasQuorum := state.role != cutOff
+	hasQuorum := state.role != roleCutOff
 	role, absent := state.role, state.absent // copies, because the alerts may call these functions later
 	situation.Absent = absent
 	if hasQuorum {
 		situation.DC = m.store.DC().Leader
 	}
+	// The alerts call these three when they need them.
 	situation.Responsible = func(p problem.Problem) bool { return m.announcesEndOf(p, role, absent) }
 	situation.History = func() []problem.Problem {
 		m.history.events.CatchUp()
@@ -140,15 +144,15 @@ func (m *problemMonitor) announce(ctx context.Context, state *monitorState, foun
 	}
 	situation.Shown = func() []problem.Problem { return m.withAnnounced(found) }
 	m.notifier.Announce(situation)
-	m.history.announce(ctx, changes, hasQuorum)
+	m.history.recordProblemChanges(ctx, changes, hasQuorum)
 }
 
 // announcesEndOf reports whether it is for this node to announce the end of a problem.
-func (m *problemMonitor) announcesEndOf(p problem.Problem, role responsibility, absent []string) bool {
+func (m *problemMonitor) announcesEndOf(p problem.Problem, role monitorRole, absent []string) bool {
 	if p.SeenBy == m.name {
 		return true
 	}
-	if role != leading {
+	if role != roleDC {
 		return false
 	}
 	if followsFromCIB(p) {
@@ -168,25 +172,27 @@ func isOutageOn(nodes []string, p problem.Problem) bool {
 // updateResponsibility adopts the problems for which this node has become responsible, and drops those for which it no
 // longer is. The DC also announces the end of the outages on offline nodes, because those nodes cannot.
 func (m *problemMonitor) updateResponsibility(state *monitorState) {
-	if role := m.responsibility(); role != state.role {
-		if role == leading {
+	if role := m.currentRole(); role != state.role {
+		if role == roleDC {
 			m.adopt(followsFromCIB)
-		} else if state.role == leading {
+		} else if state.role == roleDC {
 			m.drop(followsFromCIB)
 		}
 		state.role, state.evaluated = role, cachedEvaluation{}
 	}
 	if absent := m.absentNodes(state.role); !slices.Equal(absent, state.absent) {
 		state.absent = absent
-		m.drop(func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != m.name })
+		// Give back what was adopted from offline nodes, and adopt the outages of those that are offline now.
+		isFromOtherNode := func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != m.name }
+		m.drop(isFromOtherNode)
 		m.adopt(func(p problem.Problem) bool { return isOutageOn(absent, p) })
 	}
 }
 
 // absentNodes returns the offline nodes, if this one is the DC.
-func (m *problemMonitor) absentNodes(role responsibility) (nodes []string) {
+func (m *problemMonitor) absentNodes(role monitorRole) (nodes []string) {
 	for record := range command.Records(m.cib()) {
-		if role == leading && !record.Online && record.Name != m.name {
+		if role == roleDC && !record.Online && record.Name != m.name {
 			nodes = append(nodes, record.Name)
 		}
 	}
@@ -197,14 +203,15 @@ func (m *problemMonitor) absentNodes(role responsibility) (nodes []string) {
 // with a full disk, this node's journal of events gets those only later. So call it again when the channel is closed.
 func (m *problemMonitor) adoptFromEarlierRun() (journalGrown <-chan struct{}) {
 	_, journalGrown = m.history.events.List(api.EventQuery{Last: 1}, nil) // only for the channel
-	m.adopt(func(p problem.Problem) bool { return p.SeenBy == m.name && !m.history.handled[p.ID()] })
+	isFromEarlierRun := func(p problem.Problem) bool { return p.SeenBy == m.name && !m.history.handled[p.ID()] }
+	m.adopt(isFromEarlierRun)
 	return journalGrown
 }
 
 // adopt enters the selected open problems of the history into the book. It sends no alerts, because those have their
 // own record of what was delivered.
 func (m *problemMonitor) adopt(selected func(problem.Problem) bool) {
-	open := m.withServices(m.history.adopt(selected))
+	open := m.withServices(m.history.adoptAndRequeue(selected))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.book.Adopt(open)
@@ -217,11 +224,14 @@ func (m *problemMonitor) drop(selected func(problem.Problem) bool) {
 	m.book.Forget(selected)
 }
 
-// noteQuorum records whether there is quorum. If no DC records which nodes are silent, it also probes them itself.
+// noteQuorum records whether there is quorum. Normally the DC finds the silent nodes. Where none does, this node probes
+// them itself: the voters, or the auxiliaries (the nodes without a vote beside a two-node cluster).
 func (m *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
 	hasQuorum := m.overview.local.hasQuorum()
-	if !hasQuorum || m.overview.local.pairWithoutDC() != nil {
+	// An auxiliary can have quorum without a DC, because the two machines keep extending its right to run resources.
+	hasNoDC := !hasQuorum || m.overview.local.pairWithoutDC() != nil
+	if hasNoDC {
 		silent = m.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
 	} else if m.store.DC().Apart { // a machine that has lost its peer is DC only for itself, and watches no other node
 		silent = m.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
@@ -244,10 +254,10 @@ type cachedEvaluation struct {
 }
 
 // evaluate finds the problems that follow from the CIB. That is costly, so it returns last if it can.
-func (m *problemMonitor) evaluate(role responsibility, last cachedEvaluation) cachedEvaluation {
+func (m *problemMonitor) evaluate(role monitorRole, last cachedEvaluation) cachedEvaluation {
 	// A follower needs them only to see when an outage that it has announced is over.
 	m.mu.Lock()
-	needsNone := role == following && !m.book.AwaitsRepair()
+	needsNone := role == roleFollower && !m.book.AwaitsRepair()
 	m.mu.Unlock()
 	if needsNone {
 		return cachedEvaluation{}
@@ -261,9 +271,9 @@ func (m *problemMonitor) evaluate(role responsibility, last cachedEvaluation) ca
 	}
 	age := time.Since(last.began)
 	// A node that is cut off gets no new CIB, although what runs on it changes.
-	isValid := role != cutOff && next.hasInputsOf(last) && age < last.validFor()
+	isValid := role != roleCutOff && next.hasInputsOf(last) && age < last.validFor()
 	isResting := age < min(restFactor*last.took, longestRest)
-	if isValid || isResting {
+	if isValid || isResting { // resting keeps an outdated result, so that a large CIB does not occupy a processor
 		return last
 	}
 	next.evaluation = m.findProblems(m.overview.local.shownCIB(snap), forecastEvery)

@@ -17,6 +17,9 @@ import (
 //	Hello     the DC asks a node for a beat at once
 //	Renew     raft's leader asks a voter to promise that it will not elect another leader for a while
 //	Renewed   the voter gives that promise
+//
+// The promises of a majority are the DC lease: the leader's right to act as DC. Only while it has that, it has an
+// h.detector, which decides on the grants. Every node keeps its own lease in h.permit.
 
 // reply is an answer to a node's beat that is not sent yet.
 type reply struct {
@@ -48,7 +51,7 @@ func (h *heartbeater) receiveOne(datagram transport.Datagram) {
 	for _, m := range messages {
 		h.pairBeats.NoteTraffic(cmp.Or(datagram.From, senderOf(m))) // From is empty for a node that was removed
 		if beat, isBeat := m.(lease.Beat); isBeat && beat.Node != "" {
-			h.prolong(beat)
+			h.prolongAuxiliaryLease(beat) // also if the message is ignored below: this is for times without a DC
 		}
 		if !h.ignores(m) {
 			h.handleMessage(m)
@@ -97,8 +100,8 @@ func (h *heartbeater) handleMessage(m lease.Message) {
 		h.answerRenew(m)
 	case lease.Renewed:
 		h.store.Promised(m)
-		if m.Since > 0 { // the voter also says how long ago it last answered the former DC
-			h.boundFormerDCLease()
+		if reportsFormerDC := m.Since > 0; reportsFormerDC { // Since: how long ago the voter last answered that
+			h.shortenWaitForFormerDC()
 		}
 	}
 }
@@ -106,9 +109,13 @@ func (h *heartbeater) handleMessage(m lease.Message) {
 // answerBeat renews a node's lease, if this node is the DC and the detector allows it.
 func (h *heartbeater) answerBeat(beat lease.Beat) {
 	now := h.clock()
-	beat.Stalled = beat.Stalled && h.rideOut > 0 // a cluster without a grace period does not wait for a stalled disk
+	// A node whose disk hangs asks to be waited for. That is honoured only if a grace period is configured.
+	hasGracePeriod := h.rideOut > 0
+	beat.Stalled = beat.Stalled && hasGracePeriod
 	h.updateHealth(now, beat)
-	if h.detector == nil || h.withheld[beat.Node] > 0 {
+	isDC := h.detector != nil
+	leaseIsWithheld := h.withheld[beat.Node] > 0 // for example, so that the node's watchdog resets it
+	if !isDC || leaseIsWithheld {
 		return
 	}
 	hasDCLease := h.store.LeaseEnd(h.term) > now
@@ -125,23 +132,26 @@ func (h *heartbeater) answerBeat(beat lease.Beat) {
 
 // takeGrant renews this node's lease.
 func (h *heartbeater) takeGrant(grant lease.Grant) {
-	if grant.Prolongs() { // it comes from a node that is not the DC (auxiliaries.go), so it is no contact with one
+	// While a two-node cluster has no DC, its machines extend the leases of the other nodes (auxiliaries.go).
+	if isFromNonDC := grant.Prolongs(); isFromNonDC {
 		h.permit.Granted(grant)
 		return
 	}
-	h.dcHeardAt = h.clock()
+	h.noteDCHeard()
 	h.meter.noteGrant(grant.Seq, h.dcHeardAt)
 	h.permit.Granted(grant)
-	h.noteGrant(grant)
+	h.checkForOwnHiccup(grant)
 }
 
 // answerHello acknowledges a DC's term with a beat.
 func (h *heartbeater) answerHello(hello lease.Hello) {
-	if h.store.MissesLeap(hello.Term) { // this term is so far ahead that raft must store it first
+	// A machine of a two-node cluster that takes over alone raises raft's term by a large step. A node without a vote
+	// must not acknowledge that term before raft has stored it, because the other machine learns of it only from raft.
+	if raftLacksTerm := h.store.MissesLeap(hello.Term); raftLacksTerm {
 		return
 	}
-	if h.permit.Hello(hello) {
-		h.dcHeardAt = 0 // beats go to all nodes until the new DC has answered
+	if acknowledged := h.permit.Hello(hello); acknowledged {
+		h.beatToAllUntilDCAnswers()
 		h.beat()
 	}
 }
@@ -155,27 +165,36 @@ func (h *heartbeater) answerRenew(renew lease.Renew) {
 	}
 	dc, term := h.permit.DC()
 	leader := store.NodeOf(renew.Leader)
-	leaderIsOurDC := h.detector == nil && term == renew.Term && dc == leader
-	if !leaderIsOurDC || h.mustNotAskForLease() {
+	isDC := h.detector != nil // a DC answers its own beats, and sends none
+	followsThisLeader := !isDC && term == renew.Term && dc == leader
+	if !followsThisLeader || h.mustNotAskForLease() {
 		h.send(leader, lease.Encode(promise))
 		return
 	}
-	h.dcHeardAt = h.clock()                  // if the DC's grants are late, beats to all nodes would add to its work
-	h.beatAlarm.Set(h.permit.Pace() * 3 / 2) // late, so that the next Renew comes first and takes the beat along
+	// The Renew shows that the DC is alive, even if its grants are late. Beats to all nodes would only add to its work.
+	h.noteDCHeard()
+	// Set the alarm half an interval late, so that the next Renew comes first and again takes the beat along.
+	h.beatAlarm.Set(h.permit.Pace() * 3 / 2)
 	h.send(leader, lease.Encode(promise, h.nextBeat()))
 }
 
-// mustNotAskForLease reports whether this node still needs the long lease of its restart, or has yet to do what it
-// promised for the end of its last lease.
-func (h *heartbeater) mustNotAskForLease() bool { return h.keepsRestartGrant || h.permit.MustSettle() }
+// mustNotAskForLease reports whether a beat would do harm now. There are two such times:
+//
+//   - A restarted daemon still has the extra long lease that covered its restart. A beat would cut that short.
+//   - The lease has ended, and the node has not yet stopped what it promised to stop. A new lease would keep resources
+//     alive that may have started elsewhere.
+func (h *heartbeater) mustNotAskForLease() bool {
+	return h.keepsRestartGrant || h.owesStops()
+}
 
-// boundFormerDCLease passes to the detector when a majority last answered the former DC. That can shorten the wait for
-// the end of that node's lease.
-func (h *heartbeater) boundFormerDCLease() {
+// shortenWaitForFormerDC runs on a new DC, which may take over the resources of a silent former DC only when that
+// node's lease has ended. The lease was last renewed when a majority last answered that node. Once enough voters have
+// said when that was, the detector can count from then, instead of from the election.
+func (h *heartbeater) shortenWaitForFormerDC() {
 	if h.detector == nil {
 		return
 	}
-	if at, ok := h.store.Answered(h.term); ok {
-		h.detector.SetLastOlderAnswer(at)
+	if lastAnsweredAt, known := h.store.Answered(h.term); known {
+		h.detector.SetLastOlderAnswer(lastAnsweredAt)
 	}
 }

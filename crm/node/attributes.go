@@ -72,13 +72,14 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	if !isMember {
 		return apiErrorf(api.CodeNoSuch, "node %s is not in this cluster", u.Node)
 	}
-	if err := a.refuseAttribute(u); err != nil {
+	if err := a.refuseAttribute(u); err != nil { // some must not change while a two-node cluster has lost a machine
 		return err
 	}
 	request := a.requestFor(ctx, u)
 	var outcome attrOutcome
-	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(request.Update.User), request, &outcome) {
-		outcome = a.apply(request)
+	path := pathAttribute + "?user=" + url.QueryEscape(request.Update.User)
+	if answered := a.askOwner(ctx, u.Node, path, request, &outcome); !answered {
+		outcome = a.apply(request) // this node is the owner, or stands in for it
 	}
 	if outcome.Invalid != "" {
 		return &api.Error{Code: api.CodeUsage, Message: outcome.Invalid}
@@ -216,7 +217,8 @@ func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[
 	if hasOwnWrites := snap.Index >= a.gateway.knownIndex.Load(); hasOwnWrites {
 		return attributesOf(snap.CIB)
 	}
-	local := func() ([]api.Attr, error) { return nil, errNoDC } // there is no other node to ask
+	// askDC calls local if this node is the DC itself. Then no node has a newer copy, and it must wait as without a DC.
+	local := func() ([]api.Attr, error) { return nil, errNoDC }
 	remote := func(ctx context.Context, dc *api.Client) ([]api.Attr, error) { return dc.Attrs(ctx, node, name) }
 	fromDC, err := askDC(ctx, a.gateway, local, remote)
 	if err != nil {
@@ -268,7 +270,7 @@ func (a *attributes) notInCIBElsewhere(ctx context.Context, node string) []attrs
 // SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon
 // use it as scripts use crm_attribute. With a delay, the value is written later, or not at all if another replaces it.
 func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
-	n.checks.latest.Store(name, value) // in case there is no DC now; see checkresults.go
+	n.checks.latest.Store(name, value) // to be written later, if there is no DC now (checkresults.go)
 	update := api.AttrUpdate{Name: name, Dampen: new(api.FromDuration(delay))}
 	if value != "" {
 		update.Value = &value

@@ -17,17 +17,18 @@ import (
 // The rule numbers are those of crm/control/pair/DESIGN.md. All of this runs under the heartbeater's lock, and must
 // never wait.
 
-// prolong extends the lease of an auxiliary that asks for one, if it is certain that no DC exists (rule A2).
-func (h *heartbeater) prolong(beat lease.Beat) {
+// prolongAuxiliaryLease extends the lease of an auxiliary that asks for one, if no DC can exist (rule A2).
+func (h *heartbeater) prolongAuxiliaryLease(beat lease.Beat) {
+	// Only a DC has a detector. One that is apart has lost its peer, and is DC only for itself.
 	isClusterDC := h.detector != nil && !h.dc.Apart // then answerBeat gives a normal grant
 	asksForLease := !beat.Leaving && !beat.Stopping
-	isBarred := h.withheld[beat.Node] > 0
+	isBarred := h.withheld[beat.Node] > 0 // for example, so that its watchdog resets it
 	if isClusterDC || !asksForLease || isBarred || !h.store.IsAuxiliary(beat.Node) {
 		return
 	}
-	// The peer can be DC only if it has made itself the only voter, or with this machine's vote. The mode rules out the
-	// first, and the store the second.
-	if h.mode().Prolongs && h.store.VotesUnbound() {
+	// The peer can be DC in two ways: as the only voter, or with this machine's vote. Both must be ruled out.
+	peerCannotGoAlone := h.mode().Prolongs
+	if peerCannotGoAlone && h.store.VotesUnbound() { // unbound: this machine's promise to support a leader has expired
 		grant := lease.Prolong(beat, h.timing)
 		grant.Interim = !h.mayResume(beat.Node) // an interim grant extends a lease, but does not revive an ended one
 		h.replies = append(h.replies, reply{to: beat.Node, isGrant: true, Message: grant})
@@ -54,13 +55,14 @@ func (h *heartbeater) mayResume(auxiliary string) bool {
 	return slices.Contains(h.intact.names, auxiliary)
 }
 
-// allowForProlonging runs on the DC. If its right to act as DC may have had a gap since the last call, the peer may
-// have extended leases in that gap. The silence of each auxiliary then counts from now (rule A3).
-func (h *heartbeater) allowForProlonging() {
+// resetAuxiliarySilenceAfterGap runs on the DC. Its DC lease, the right to act as DC, may have had a gap since the last
+// call, and the peer may have extended leases in that gap. The DC must wait for those too before it moves an
+// auxiliary's resources. So the silence of each auxiliary then counts from now (rule A3).
+func (h *heartbeater) resetAuxiliarySilenceAfterGap() {
 	end := h.store.LeaseEnd(h.term) // before the clock is read, or a pause between the two could hide a gap
 	now := h.clock()
-	hadGap := now >= h.dcLeasedUntil
-	h.dcLeasedUntil = end
+	hadGap := now >= h.lastDCLeaseEnd // the lease that the last call saw has run out
+	h.lastDCLeaseEnd = end
 	if !hadGap {
 		return
 	}

@@ -56,14 +56,14 @@ func (h *heartbeater) heartbeatReport(ask []string) controller.HeartbeatReport {
 	now := h.clock()
 	report := controller.HeartbeatReport{
 		Ages:          h.heard.ages(),
-		SinceElection: now - time.Duration(h.dcSince.Load()),
-		SinceStall:    math.MaxInt64, // never
+		SinceElection: now - time.Duration(h.becameDCAt.Load()),
+		SinceStall:    math.MaxInt64, // since this DC was last held up; this value means never
 		Voters:        h.store.Voters(),
 		DetectWithin:  h.timing.DetectWithin,
 		Beat:          h.timing.Beat,
 	}
-	if lastStall := time.Duration(h.lastStall.Load()); lastStall > 0 {
-		report.SinceStall = now - lastStall
+	if heldUpAt := time.Duration(h.heldUpAt.Load()); heldUpAt > 0 {
+		report.SinceStall = now - heldUpAt
 	}
 	for name, info := range h.heard.all() {
 		if info.stalled {

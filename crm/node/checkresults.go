@@ -13,12 +13,18 @@ import (
 	"systole/resources/executor"
 )
 
-// This file refreshes the node attributes in which health-check agents keep their results. Rules in the configuration
-// read those, for example to run a virtual IP only where the web server answers.
+// This file refreshes the node attributes in which health checks keep their results. A check is a resource whose agent
+// tests something, such as a web server, and sets an attribute. Rules in the configuration read that, for example to
+// run a virtual IP only where the web server answers.
 //
-// An agent cannot write its attribute while there is no DC (the elected coordinator). After an outage, the next DC
-// would therefore start the virtual IP where the check passed before. So a node writes the latest values before it
-// reports that it has stopped such an agent, or that it has stopped anything because it lost contact with the DC.
+// An agent cannot write its attribute while there is no DC (the elected coordinator), so the value can be outdated:
+//
+//  1. Node a has web-ok=1, and runs the virtual IP.
+//  2. It loses contact with the DC. Its lease (its right to run resources) ends, so it stops the virtual IP.
+//  3. Its web server dies. The agent's web-ok=0 is not written.
+//  4. Contact is back, and a reports the stop. The DC still reads web-ok=1, and would start the virtual IP on a again.
+//
+// So a node writes the latest values before it reports such a stop, or the stop of a check itself.
 
 // checkResults writes the attributes that checks could not write, because there was no DC or no daemon.
 type checkResults struct {
@@ -62,15 +68,16 @@ func (c *checkResults) attributesToRefresh(batch []executor.Report) []string {
 	if leaseEnded {
 		for _, running := range c.active() {
 			name := resultAttribute(running.Op)
-			_, hasValue := c.latest.Load(name)
-			// The attributes of the other agents may control more than an address.
+			_, hasValue := c.latest.Load(name) // false until the agent has set it in this run of the daemon
+			// Listing an attribute without a value deletes it, until the agent sets it again. That is done only for the
+			// agent "check". The attributes of the others may control more than an address, so they stay as they are.
 			mayBeDeleted := running.Op.Agent.Type == resources.CheckAgent
 			if hasValue || mayBeDeleted {
 				names[name] = true
 			}
 		}
 	}
-	delete(names, "") // from the resources that are no checks
+	delete(names, "") // resultAttribute returns that for the resources that are not checks
 	return slices.Sorted(maps.Keys(names))
 }
 
@@ -94,8 +101,10 @@ func (c *checkResults) write(ctx context.Context, changes []command.AttrChange) 
 	entry := c.gateway.entry(command.KindAttrs)
 	entry.Attrs = &command.Attrs{Node: c.name, Changes: changes}
 	result, err := c.gateway.proposeUntilDone(ctx, entry)
+	// err is either the CIB's refusal, which is in the reply too, or the end of ctx. A refusal would only be repeated,
+	// and must not hold up the results of the operations.
 	if refused := result.Reply.Err() != nil; refused {
-		return nil // that must not hold up the results of the operations
+		return nil
 	}
 	return err
 }

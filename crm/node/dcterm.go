@@ -12,9 +12,17 @@ import (
 )
 
 // This file is the DC's side of the heartbeater. The DC is the elected node that coordinates the cluster, and it may
-// act only while a majority of the voters renews its DC lease. For as long as it has that lease (its term), it runs a
-// [lease.Detector], which watches the beats (lease requests) of all nodes. What the detector finds, such as a lost
+// act only while a majority of the voters renews its DC lease. For as long as it has that lease without a gap, it runs
+// a [lease.Detector], which watches the beats (lease requests) of all nodes. What the detector finds, such as a lost
 // node, is passed on to the controller, which decides what to do about it.
+//
+// Such a stretch of time is a term as DC. One raft term can have several:
+//
+//	elected in raft term 7    beginTerm: a new detector, and h.term = 7
+//	the DC lease lapses       endTerm: no detector; h.term stays 7
+//	the DC lease is back      beginTerm: a new detector, still in raft term 7
+//
+// h.dc is what the store says now. h.term is the raft term in which the newest detector was made.
 //
 // A machine of a two-node cluster (a pair) that has lost its peer is "apart": it is DC only for itself.
 //
@@ -22,26 +30,28 @@ import (
 
 // syncTerm reads from the store whether this node is DC, and begins, continues or ends its term accordingly.
 func (h *heartbeater) syncTerm() {
-	electedBefore := h.dc.Elected
+	previousElectionTime := h.dc.Elected // 0 if this node did not lead
 	h.dc = h.store.DC()
 	h.store.TolerateStalls(h.toleratesStalls())
 	now := h.clock()
 	leaseEnd := h.dcLeaseEnd()
 	isDC := leaseEnd > now
-	termGoesOn := isDC && h.dc.Term == h.term && h.dc.Elected == electedBefore
-	if h.detector != nil && !termGoesOn {
+	wasDC := h.detector != nil
+	sameElection := h.dc.Term == h.term && h.dc.Elected == previousElectionTime
+	termGoesOn := isDC && sameElection
+	if wasDC && !termGoesOn {
 		h.endTerm()
 	}
 	h.checkHealth()
 	if !isDC {
 		return
 	}
-	h.permit.Lead(h.dc.Term, leaseEnd)
+	h.permit.Lead(h.dc.Term, leaseEnd) // the DC's own resources run on its DC lease, instead of on grants
 	if h.detector == nil {
 		h.beginTerm(now)
 	}
 	if h.peerSuspect {
-		h.reportPeerLost()
+		h.reportPeerLost() // does nothing until the peer's grace period is over
 	}
 }
 
@@ -50,6 +60,8 @@ func (h *heartbeater) dcLeaseEnd() time.Duration {
 	if h.dc.Apart {
 		return h.store.LeaseEnd(h.dc.Term)
 	}
+	// After a pair was apart, the shared log may still lack what a machine has started or stopped meanwhile. The leader
+	// would then plan from a wrong status.
 	if !h.dc.Active || h.mode().PlansNothing {
 		return 0
 	}
@@ -60,7 +72,7 @@ func (h *heartbeater) endTerm() {
 	h.log.Info("DC lease ended", "term", h.term)
 	h.detector = nil
 	h.post(controller.Deposed{Cause: "the DC lease ended"})
-	h.permit.Follow()
+	h.permit.Follow() // this node's resources need grants again
 }
 
 // beginTerm starts to watch all nodes, starts the controller, and asks each node for a beat at once.
@@ -71,38 +83,46 @@ func (h *heartbeater) beginTerm(now time.Duration) {
 		Apart: h.dc.Apart, Auxiliaries: h.auxiliaries(),
 	})
 	h.beat()
-	h.peerSuspect = h.dc.Apart && h.mode().RidingOut
+	peerMayReturn := h.dc.Apart && h.mode().RidingOut // its grace period is not over
+	h.peerSuspect = peerMayReturn
 	switch {
-	case h.peerSuspect: // apart, but the peer may be back in a moment
-		h.post(controller.NodeSuspect{Node: h.mode().Needed})
+	case peerMayReturn:
+		h.post(controller.NodeSuspect{Node: h.pairPeer()})
 	case h.dc.Apart:
-		h.post(controller.NodeLost{Node: h.mode().Needed})
+		h.post(controller.NodeLost{Node: h.pairPeer()})
 	default:
 		h.sendToAll(lease.Encode(lease.Hello{DC: h.name, Term: h.term}))
-		h.workers.Go(h.markTerm)
+		h.workers.Go(h.recordDCInLog)
 	}
 }
 
+// pairPeer returns the name of the other machine of a pair, as long as the shared log needs its vote.
+func (h *heartbeater) pairPeer() string { return h.mode().Needed }
+
 // startDetector makes the detector of a new term, and forgets what was known in the last one.
 func (h *heartbeater) startDetector(now time.Duration) {
-	elected, formerDC := h.dc.Elected, h.dc.Former
+	electedAt, formerDC := h.dc.Elected, h.dc.Former
 	if h.term == h.dc.Term {
 		// The DC lease had ended and is back without an election. The leases that this node granted before may still
 		// last, and the new detector does not know them. So it must wait for them as if the election were now.
-		elected, formerDC = now, ""
-		h.lastStall.Store(int64(now))
+		electedAt, formerDC = now, ""
+		h.noteHeldUp(now)
 	}
-	h.dcSince.Store(int64(now))
-	h.detectedAt = now
-	h.dcLeasedUntil = 0
+	h.becameDCAt.Store(int64(now))
+	h.lastDetectionAt = now
+	h.lastDCLeaseEnd = 0 // the time before this term counts as a gap in the DC lease
 	h.term = h.dc.Term
-	h.detector = lease.NewDetector(h.timing, h.name, h.term, elected, formerDC)
+	h.detector = lease.NewDetector(h.timing, h.name, h.term, electedAt, formerDC)
 	h.conditions = map[string]lease.Condition{}
-	h.boundFormerDCLease()
+	h.shortenWaitForFormerDC()
 	h.heard.Store(&map[string]beatInfo{})
 	h.expected = map[string]expectation{}
 	h.readCIB()
 }
+
+// noteHeldUp records that this DC may have missed beats until now. A node's silence may then be the DC's own fault, so
+// the controller asks the node again before it fences it.
+func (h *heartbeater) noteHeldUp(now time.Duration) { h.heldUpAt.Store(int64(now)) }
 
 // termUUID makes a random UUID for a term. It is part of the keys of all operations that the DC orders.
 func termUUID() string {
@@ -113,16 +133,17 @@ func termUUID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// markTerm records in the log that this node's resources now depend on its DC lease. If this node is lost, the next DC
-// then needs to wait only for the end of that lease. markTerm waits for the commit, so it runs without the lock.
-func (h *heartbeater) markTerm() {
+// recordDCInLog records that this node's resources now depend on its DC lease. If this node is lost, the next DC then
+// needs to wait only for the end of that lease. recordDCInLog waits for the commit, so it runs without the lock.
+func (h *heartbeater) recordDCInLog() {
 	if err := h.store.MarkDC(h.runCtx); err != nil && h.runCtx.Err() == nil {
 		h.log.Debug("this DC could not record itself in the replicated log: "+
 			"if this node is lost, the next DC will wait longer before it takes over", "err", err)
 	}
 }
 
-// expectation is what the CIB said about a node when that was last passed to the detector.
+// expectation is what the CIB (the cluster's configuration and status) said about a node when that was last passed to
+// the detector.
 type expectation struct {
 	record lease.Record // what the node has promised for the end of its lease
 	gone   bool         // the node has left or is proven to run nothing, so it gets no lease
@@ -133,10 +154,10 @@ func (h *heartbeater) configureDetector() {
 	h.detector.SetFencing(h.options.Fencing())
 	needsOwnBeat := false
 	for _, name := range h.nodes {
-		if h.dc.Apart && name != h.name {
+		if h.dc.Apart && name != h.name { // it watches no other node
 			continue
 		}
-		if !h.expect(name) {
+		if mayGrant := h.passRecordToDetector(name); !mayGrant {
 			continue
 		}
 		// The node may get a lease now. Ask for a beat at once, so that it need not wait.
@@ -152,8 +173,9 @@ func (h *heartbeater) configureDetector() {
 	}
 }
 
-// expect passes the CIB's record of a node to the detector. It reports whether a change may allow a new grant.
-func (h *heartbeater) expect(node string) (mayGrant bool) {
+// passRecordToDetector hands the CIB's record of a node to the detector. It reports whether a change may allow a new
+// grant: the detector relies on a promise, or on a node's return, only once the CIB has it.
+func (h *heartbeater) passRecordToDetector(node string) (mayGrant bool) {
 	record := command.RecordOf(h.snap.CIB, node)
 	current := expectation{record: record.Promise, gone: record.Gone()}
 	h.detector.Expect(node, current.record, current.gone)
@@ -186,11 +208,11 @@ func (h *heartbeater) detectLosses() {
 		return
 	}
 	now := h.clock()
-	h.allowForProlonging()
-	if wasHeldUp := now-h.detectedAt > h.timing.DetectWithin/2; wasHeldUp {
-		h.lastStall.Store(int64(now))
+	h.resetAuxiliarySilenceAfterGap() // the peer of a pair may have extended the leases of further nodes meanwhile
+	if wasHeldUp := now-h.lastDetectionAt > h.timing.DetectWithin/2; wasHeldUp {
+		h.noteHeldUp(now)
 	}
-	h.detectedAt = now
+	h.lastDetectionAt = now
 	events := h.detector.Tick(now)
 	h.publishHeard(now) // before the events, because their handling reads it
 	for _, event := range events {
@@ -220,19 +242,19 @@ func (h *heartbeater) publishHeard(now time.Duration) {
 // controllerEvent turns an event of the detector into one of the controller, and logs it if a person should know.
 func (h *heartbeater) controllerEvent(e lease.Event) controller.Event {
 	switch e.Kind {
-	case lease.NodeSuspect:
+	case lease.NodeSuspect: // silent, but within its grace period
 		return controller.NodeSuspect{Node: e.Node}
-	case lease.NodeLapsed:
+	case lease.NodeLapsed: // a suspect node's lease has ended
 		return controller.NodeLapsed{Node: e.Node}
 	case lease.NodeReady:
 		recordedBoot := controller.Boot(command.RecordOf(h.snap.CIB, e.Node).Incarnation)
 		if controller.Boot(e.Incarnation) == recordedBoot { // it is back without a reboot
-			h.reportHiccup(e.Node, e.Silent)
+			h.reportHiccup(e.Node, e.Silent) // records a short silence as an event
 		}
 		return controller.NodeReady{
 			Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node),
 		}
-	case lease.NodeRecord:
+	case lease.NodeRecord: // it has changed its promise
 		return controller.NodeRecord{
 			Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node),
 		}
@@ -247,7 +269,7 @@ func (h *heartbeater) controllerEvent(e lease.Event) controller.Event {
 		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active",
 			"node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
-	case lease.NodeProven:
+	case lease.NodeProven: // a lost node has had the time to stop all its resources
 		return controller.NodeProven{Node: e.Node}
 	case lease.NodeLeft:
 		return controller.NodeLeft{Node: e.Node}

@@ -32,7 +32,7 @@ type documents struct {
 
 	gateway *gateway
 	config  *configCache
-	local   localView
+	local   localView // corrects this node's copy for display while there is no quorum
 	// amend makes one of the few changes that a machine of a pair may make while its peer is lost.
 	amend func(context.Context, command.Entry) (command.Reply, error)
 }
@@ -116,7 +116,7 @@ func (d *documents) readCurrent(
 
 // explainFailedRead turns the error of a read into one that says what the user can do.
 func (d *documents) explainFailedRead(err error) error {
-	if waitsAlone(d.mode()) {
+	if waitsAlone(d.mode()) { // a machine of a pair that does not hear its peer, as after a boot alone
 		const text = "cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"
 		return refusedApart(errors.New(text), d.mode())
 	}
@@ -148,7 +148,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
-	verdict, err := d.trial(ctx, entry)
+	verdict, err := d.trial(ctx, entry) // tries a large change on this node's copy first
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
@@ -164,7 +164,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 	}
 	mode := d.mode()
 	if lacksPeer := mode.RefusesChanges || waitsAlone(mode); lacksPeer {
-		return d.proposeApart(ctx, entry, mode)
+		return d.proposeApart(ctx, entry, mode) // applies one of the few changes that amend allows, or refuses
 	}
 	result, err := d.gateway.write(ctx, entry)
 	if err != nil {
@@ -194,6 +194,7 @@ func (d *documents) entryFor(ctx context.Context, p api.Proposal) (command.Entry
 
 // dryRun returns the reply that committing an entry would give.
 func (d *documents) dryRun(current *cib.CIB, entry command.Entry) api.ProposeReply {
+	// Live adapts a change to the running cluster, as a real commit does: for example, it keeps all members in the CIB.
 	adapted, _, err := command.Live(current, entry, d.gateway.members())
 	if err != nil {
 		return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: current.Version().String()}

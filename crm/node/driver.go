@@ -36,10 +36,10 @@ type driver struct {
 	dispatcher      *dispatcher // sends orders to the nodes
 	inquirer        inquirer    // asks a node about the orders that it has
 	fences          *fences
-	inputs          *inputs // saves the scheduler's inputs
-	heartbeatReport func(ask []string) controller.HeartbeatReport
-	recordEvent     func(command.Told)
-	snapshotChanged func() // called when the snapshot has another state or index
+	inputs          *inputs                                       // saves the scheduler's inputs
+	heartbeatReport func(ask []string) controller.HeartbeatReport // says whose heartbeats arrive
+	recordEvent     func(command.Told)                            // adds an event to the history that users read
+	snapshotChanged func()                                        // called when the snapshot has another state or index
 
 	snapshot atomic.Pointer[controller.Snapshot] // the controller's state, for the other parts
 	workers  sync.WaitGroup                      // the goroutines of all terms
@@ -65,7 +65,7 @@ func (d *driver) run(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		nextCIB := d.stepThroughEvents(ctx)
-		if at := d.controller.Wake(); !at.IsZero() && !time.Now().Before(at) {
+		if deadline := d.controller.Wake(); !deadline.IsZero() && !time.Now().Before(deadline) {
 			d.step(controller.Tick{})
 		}
 		d.publishSnapshot()
@@ -84,17 +84,18 @@ func (d *driver) run(ctx context.Context) {
 const idleTimeout = time.Hour
 
 func (d *driver) untilNextTick() time.Duration {
-	at := d.controller.Wake()
-	if at.IsZero() {
+	deadline := d.controller.Wake()
+	if deadline.IsZero() {
 		return idleTimeout
 	}
-	return max(time.Millisecond, time.Until(at))
+	return max(time.Millisecond, time.Until(deadline))
 }
 
 // stepThroughEvents hands the waiting events to the controller, and then the CIB. It returns a channel that is closed
 // when there is a newer CIB.
 func (d *driver) stepThroughEvents(ctx context.Context) (nextCIB <-chan struct{}) {
-	snap := d.store.Snapshot() // before the events, so that the CIB does not overtake those that lead up to it
+	// Read the CIB before the events. Then the controller never sees a change before the event that has led to it.
+	snap := d.store.Snapshot()
 	for _, event := range d.events.Take() {
 		d.beforeStep(ctx, event)
 		if needsNewestCIB(event) {
@@ -111,9 +112,9 @@ func (d *driver) stepThroughEvents(ctx context.Context) (nextCIB <-chan struct{}
 // first.
 func needsNewestCIB(event controller.Event) bool {
 	switch e := event.(type) {
-	case controller.Proposed:
+	case controller.Proposed: // the controller's change is committed, so its CIB must have that
 		return e.OK
-	case controller.Answered:
+	case controller.Answered: // a node has listed its unfinished operations; the CIB has the results of the rest
 		return true
 	}
 	return false
@@ -127,7 +128,7 @@ func (d *driver) beforeStep(ctx context.Context, event controller.Event) {
 		d.beginTerm(ctx, e)
 	case controller.Deposed:
 		d.endTerm(e.Cause)
-	case controller.NodeReady:
+	case controller.NodeReady: // the node is heard again
 		d.endPowerWatch(e.Node)
 	}
 }
@@ -152,13 +153,13 @@ func (d *driver) endTerm(cause string) {
 // step hands one event to the controller and carries out its effects, in order.
 func (d *driver) step(event controller.Event) {
 	if d.branchHasEnded() {
-		// Do not wait for the heartbeater's Deposed. The shared CIB may arrive first, and the DC of a branch must not
-		// plan with it.
+		// The store has gone back to the shared CIB, with which the DC of a branch must not plan. The event Deposed,
+		// which says so, may come too late. So make one here. endTerm ends the recursion.
 		const cause = "the branch has ended"
 		d.endTerm(cause)
 		d.step(controller.Deposed{Cause: cause})
 		if _, isElection := event.(controller.Elected); isElection {
-			return // it began the term that has just ended
+			return // this election was for the branch, so it is void
 		}
 	}
 	for _, effect := range d.controller.Step(event, time.Now()) {
@@ -189,15 +190,15 @@ func (d *driver) carryOut(effect controller.Effect) {
 		d.workers.Go(func() { d.events.Post(d.inquirer.ask(term, e)) })
 	case controller.Fence:
 		d.beginFencing(e)
-	case controller.Withdraw:
+	case controller.Withdraw: // a node's unsent orders are outdated
 		d.dispatcher.withdraw(e)
-	case controller.Recall:
+	case controller.Recall: // a node is gone
 		d.dispatcher.recall(e.Node)
 		d.endPowerWatch(e.Node)
 	case controller.WatchPower:
 		d.beginPowerWatch(e.Node)
 	case controller.WatchdogDone:
-		e.Caller.(chan error) <- e.Err // the channel of fenceByWatchdog, which has room for it
+		e.Caller.(chan error) <- e.Err // fenceByWatchdog waits there; the channel is buffered, so this never blocks
 	case controller.SaveInput:
 		d.inputs.save(inputName(d.controller.Snapshot().Term, e.Transition), e)
 	case controller.ReportEvent:
@@ -232,7 +233,7 @@ func (d *driver) beginFencing(order controller.Fence) {
 
 // fence fences a node, which takes long, and posts the outcome to the controller unless the term has ended.
 func (d *driver) fence(term context.Context, order controller.Fence) {
-	// In a two-node cluster, fencing the peer ends the term. The fencing must go on nevertheless.
+	// In a two-node cluster, the DC needs its peer's vote, so fencing the peer ends the term. The fencing must go on.
 	ctx, release := d.fences.proofs.Outlast(term, order.Target)
 	defer release()
 	request := fencing.Request{Target: order.Target, Action: order.Action, Timeout: order.Timeout, Delay: order.Delay}
@@ -255,15 +256,19 @@ func (d *driver) publishSnapshot() {
 
 // commitProposals commits the proposals of one term, one after the other, and posts the outcome of each. What is not
 // committed when the term ends is dropped: the next DC decides again.
-func (d *driver) commitProposals(term context.Context, as controller.Elected, queue *wake.Queue[controller.Propose]) {
+func (d *driver) commitProposals(
+	term context.Context, elected controller.Elected, queue *wake.Queue[controller.Propose],
+) {
 	for batch := range queue.Batches(term) {
 		for len(batch) > 0 {
 			merged, ids := mergeProposals(batch)
 			batch = batch[len(ids):]
 			outcome := controller.Proposed{OK: true}
-			if err := d.commitChange(term, as, merged.Change); err != nil {
+			if err := d.commitChange(term, elected, merged.Change); err != nil {
 				outcome = controller.Proposed{Reason: err.Error()}
-				if as.Apart { // a branch fails at once while the disk fails, so pause to avoid a busy loop
+				// While the disk fails, a commit to a branch fails at once, and the controller would propose again at
+				// once. So pause, to avoid a busy loop.
+				if elected.Apart {
 					wake.Sleep(term, d.timing.DetectWithin)
 				}
 			}
@@ -279,9 +284,9 @@ func (d *driver) commitProposals(term context.Context, as controller.Elected, qu
 }
 
 // commitChange commits the log entries of one change, but only in the term in which the controller has decided on it.
-func (d *driver) commitChange(term context.Context, as controller.Elected, change controller.Change) error {
+func (d *driver) commitChange(term context.Context, elected controller.Elected, change controller.Change) error {
 	for _, entry := range controller.Entries(change, d.gateway.entry("")) { // Entries fills in the kind
-		reply, err := d.store.ProposeAs(term, as.Term, as.Apart, entry)
+		reply, err := d.store.ProposeAs(term, elected.Term, elected.Apart, entry)
 		if err == nil {
 			err = reply.Err()
 		}

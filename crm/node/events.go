@@ -19,9 +19,15 @@ import (
 // This file keeps the history of events that "crm history events" shows, such as "node b was fenced".
 //
 // Each node has a journal of events on its own disk ([events.Recorder]), which it fills from the cluster's replicated
-// log. So an event that all nodes should know is written into that log, as a [command.Told]. That needs a DC, the
-// elected coordinator. Without one, the announcement of a problem goes into the local journal at once, and into the log
-// later. A node that has missed a part of the log asks the others for its events.
+// log. So an event that all nodes should know is written into that log, where its type is [command.Told]. That needs a
+// DC, the elected coordinator. How an event is written depends on where it comes from:
+//
+//	source                              method                 without a DC
+//	the DC, which must not wait         recordEvent            it is lost
+//	any node, which can wait a second   Remember               it is lost
+//	a problem begins, changes or ends   recordProblemChanges   it goes into the local journal now, into the log later
+//
+// A node that has missed a part of the log asks the others for its events (learnEvents).
 
 // history writes events, keeps this node's journal complete, and answers the API's requests for events.
 type history struct {
@@ -30,7 +36,7 @@ type history struct {
 	store proposer
 	cib   func() *cib.CIB
 
-	events  *events.Recorder
+	events  *events.Recorder // this node's journal
 	gateway *gateway
 	pending *wake.Queue[command.Told] // the DC's events that wait for writePending
 
@@ -60,11 +66,11 @@ func (h *history) writePending(ctx context.Context) {
 
 // Remember writes an event that only this node knows of into the log, through the DC. Without a DC it is lost.
 func (n *Node) Remember(ctx context.Context, t command.Told) {
-	n.api.history.tryWrite(ctx, []command.Told{t})
+	n.api.history.tryCommit(ctx, []command.Told{t})
 }
 
-// tryWrite makes one attempt to commit events through the DC, and reports whether it has worked.
-func (h *history) tryWrite(ctx context.Context, batch []command.Told) bool {
+// tryCommit makes one attempt to commit events through the DC, and reports whether it has worked.
+func (h *history) tryCommit(ctx context.Context, batch []command.Told) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_, err := h.gateway.propose(ctx, h.gateway.eventsEntry(batch))
@@ -74,20 +80,21 @@ func (h *history) tryWrite(ctx context.Context, batch []command.Told) bool {
 	return err == nil
 }
 
-// announce records problems that have begun, changed or ended as events. If the log cannot take them, they go to this
-// node's journal at once, and a later call commits them.
-func (h *history) announce(ctx context.Context, changes []problem.Problem, hasQuorum bool) {
+// recordProblemChanges announces problems that have begun, changed or ended: it records them as events. If the log
+// cannot take them, they go to this node's journal at once, and a later call commits them.
+func (h *history) recordProblemChanges(ctx context.Context, changes []problem.Problem, hasQuorum bool) {
 	var batch []command.Told
 	for _, p := range changes {
 		batch = append(batch, events.Announcement(p, time.Now()))
 		h.handled[p.ID()] = true
 	}
 	all := slices.Concat(h.notYetLogged, batch)
-	if len(all) > 0 && hasQuorum && h.tryWrite(ctx, all) {
+	if len(all) > 0 && hasQuorum && h.tryCommit(ctx, all) {
 		h.notYetLogged = nil
 		return
 	}
 	if len(batch) > 0 {
+		// The journal gives each event an ID, by which it recognizes the event when that comes again from the log.
 		inJournal := h.events.Note(batch)
 		h.notYetLogged = newestEvents(append(h.notYetLogged, inJournal...))
 	}
@@ -96,10 +103,13 @@ func (h *history) announce(ctx context.Context, changes []problem.Problem, hasQu
 // newestEvents returns the last maxPendingEvents of a list.
 func newestEvents(all []command.Told) []command.Told { return all[max(0, len(all)-maxPendingEvents):] }
 
-// adopt returns the selected problems that are open according to the journal. Those that this node has seen itself are
-// queued for the log again, because an earlier run of the daemon may have announced them without quorum.
-func (h *history) adopt(selected func(problem.Problem) bool) (open []problem.Problem) {
-	h.events.CatchUp()
+// adoptAndRequeue is for a node that takes over problems which were announced before, by another node or by an earlier
+// run of the daemon. It returns the selected problems that are open according to the journal.
+//
+// It also queues those that this node has seen itself for the log again, and marks them as handled. The earlier run may
+// have announced them without quorum, and so only in the journal.
+func (h *history) adoptAndRequeue(selected func(problem.Problem) bool) (open []problem.Problem) {
+	h.events.CatchUp() // the journal may lag behind the log
 	for _, event := range h.events.Unresolved() {
 		p := *event.Problem
 		if !selected(p) {
@@ -114,12 +124,13 @@ func (h *history) adopt(selected func(problem.Problem) bool) (open []problem.Pro
 	return open
 }
 
-// requeueEnds queues for the log the recent ends of problems that only this node's journal may have. A new daemon calls
-// it, because the other nodes would otherwise show those problems for ever.
-func (h *history) requeueEnds() {
+// requeueUnloggedEnds is called when the daemon starts. Suppose that a full disk was announced to all nodes, the disk
+// was cleaned while there was no DC, and the daemon was restarted. Then only this node's journal says that the problem
+// is over, and the other nodes would show it for ever. So such events are queued for the log again.
+func (h *history) requeueUnloggedEnds() {
 	const maxAge = 7 * 24 * time.Hour
-	ends := h.events.NotedEnds(h.name, time.Now().Add(-maxAge))
-	h.notYetLogged = append(h.notYetLogged, newestEvents(ends)...)
+	endsOnlyInJournal := h.events.NotedEnds(h.name, time.Now().Add(-maxAge))
+	h.notYetLogged = append(h.notYetLogged, newestEvents(endsOnlyInJournal)...)
 }
 
 const (
@@ -134,7 +145,7 @@ func (h *history) learnEvents(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case afterID := <-h.events.Missed():
+		case afterID := <-h.events.Missed(): // the last event before a gap
 			h.learnFromAll(ctx, afterID)
 		}
 	}

@@ -29,7 +29,7 @@ import (
 // the target. Only a reported success counts, never silence.
 //
 // Normally the DC, the elected coordinator, fences. In a two-node cluster (a pair) the survivor does, and a success is
-// also the proof that lets it take over from its peer; see [proofs].
+// also the proof that lets it take over from its peer; see [proofs]. Rules P1, P2... are in crm/control/pair/DESIGN.md.
 
 const (
 	// ownClient appears in the fencing history in place of a user, if the cluster itself has begun the fencing.
@@ -52,18 +52,18 @@ type fences struct {
 	fencer         Fencer               // runs agents on this node; nil if it cannot
 	power          *fencing.Switchboard // turns a call into runs of the agent, such as "off" and then "on"
 	peers          caller               // a client of its own: a device may take long, and orders must not wait for it
-	proofs         proofs
-	liveness       *liveness
+	proofs         proofs               // takes the proof that the peer of a pair is off
+	liveness       *liveness            // probes whether a lost node still answers
 	gateway        *gateway
 	config         *configCache
 	heartbeater    *heartbeater
 	post           func(controller.Event) // hands an event to the DC's controller
 	alert          func(alerts.Event)
-	recordEvent    func(command.Told)
+	recordEvent    func(command.Told)        // adds an event to the cluster's history
 	deferredEvents *wake.Queue[command.Told] // events that wait for a DC
 
 	history fencing.History
-	limiter fencing.Limiter
+	limiter fencing.Limiter // limits the calls that a device gets at once
 }
 
 // fenceNode fences a node, records the result in the history, and returns it for the controller. The target is down
@@ -72,8 +72,9 @@ func (f *fences) fenceNode(
 	ctx context.Context, r fencing.Request, client, reason string,
 ) (done controller.FenceDone, delegate string) {
 	switchesOn := r.Action == "on"
-	clusterFencesOff := client == ownClient && !switchesOn
-	if clusterFencesOff { // the target may be silent because a user had it fenced: keep that reason
+	clusterFencesOff := client == ownClient && !switchesOn // the cluster's own "off" or "reboot"
+	if clusterFencesOff {
+		// The target may be silent because a user had it fenced. Keep that reason.
 		reason = cmp.Or(command.RecordOf(f.cib(), r.Target).FenceRequest(), reason)
 	}
 	if client != ownClient || askedByUser(command.RecordOf(f.cib(), r.Target)) {
@@ -88,20 +89,22 @@ func (f *fences) fenceNode(
 	done = controller.FenceDone{
 		Target: r.Target, On: switchesOn, Run: f.lastIncarnationOfBoot(r.Target), By: alerts.By(event),
 	}
+	// A pair must know when a fencing of the peer begins, and whether it ends with proof that the peer is off.
 	var proof *command.Fencing // stays nil unless a device succeeds
 	submitProof := f.proofs.BeginFencing(r.Target, proofSourceOf(client))
 	defer func() { submitProof(proof) }()
-	before := f.contactWith(r.Target)
+	contactBefore := f.contactWith(r.Target) // to explain a cancellation
 
 	delegate, err := f.fenceByDevices(ctx, f.lastKnown(), r)
 	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // use the watchdog only if the target is still lost
 		err = cmp.Or(r.Recheck(ctx), err)
 	}
-	done.CalledOff = errors.Is(err, errBack)
+	done.CalledOff = errors.Is(err, errBack) // the target has responded again in time
 	switch {
 	case switchesOn: // that proves nothing, and no watchdog can do it
-	case err == nil: // only a device gives proof: a watchdog does not reset a machine that has stopped everything
-		f.heartbeater.noteFenced(r.Target, done.Run)
+	case err == nil:
+		// A device has succeeded. Only that is proof: a watchdog does not reset a machine that has stopped everything.
+		f.heartbeater.noteFenced(r.Target, done.Run) // late heartbeats of the fenced boot are ignored from now on
 		proof = &command.Fencing{At: time.Now(), Cause: r.Reason, By: done.By}
 	case errors.Is(err, fencing.ErrNoDevice):
 		if err = f.fenceWithoutDevice(ctx, r.Target, err); err == nil {
@@ -109,7 +112,7 @@ func (f *fences) fenceNode(
 		}
 	}
 	if clusterFencesOff && wasOnlyCancelled(ctx, err) {
-		err = f.whyCancelled(ctx, r.Target, before)
+		err = f.whyCancelled(ctx, r.Target, contactBefore)
 		f.deferEvent(r.Target, fmt.Sprintf("Fencing of %s (%s) was cancelled: %v", r.Target, r.Action, err))
 	}
 
@@ -120,21 +123,25 @@ func (f *fences) fenceNode(
 	}
 	done.Reason = err.Error()
 	if ctx.Err() == nil && !done.CalledOff {
-		f.alert(alerts.NotFenced(event, err, time.Now())) // the log has only successes, so nobody else can report this
+		f.alert(alerts.NotFenced(event, err, time.Now())) // only successes are replicated, so no other node knows
 	}
 	return done, delegate
 }
 
+// isPairPeer reports whether node is the other machine of a pair, and this one cannot commit without its vote.
+func (f *fences) isPairPeer(node string) bool { return f.mode().Needs(node) }
+
 // askedByUser reports whether "crm node fence" has marked a node.
 func askedByUser(record command.NodeRecord) bool {
-	return record.FenceRequest() != "" && record.Attribute(command.AttrTerminateFor) == ""
+	nodeAskedItself := record.Attribute(command.AttrTerminateFor) != "" // only then that attribute has a reason
+	return record.FenceRequest() != "" && !nodeAskedItself
 }
 
 // lastIncarnationOfBoot returns the highest incarnation (number of a run of the daemon) that a node can reach without a
 // reboot. A fencing ends all runs up to that one.
 func (f *fences) lastIncarnationOfBoot(node string) uint64 {
 	incarnation := command.RecordOf(f.cib(), node).Incarnation
-	if info, ok := f.heartbeater.heard.all()[node]; ok {
+	if info, ok := f.heartbeater.heard.all()[node]; ok { // its heartbeats are newer than the CIB
 		incarnation = info.incarnation
 	}
 	const maxRestarts = 1<<controller.RestartBits - 1 // the low bits count the restarts within a boot
@@ -144,9 +151,9 @@ func (f *fences) lastIncarnationOfBoot(node string) uint64 {
 // fenceByDevices carries out a request with the devices that are configured in c.
 func (f *fences) fenceByDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
 	r.Timeout = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout"))
-	r.Share = fencing.Share(f.name, r.Target)
+	r.Share = fencing.Share(f.name, r.Target) // two nodes that fence each other get different parts of the random delay
 	setup := f.deviceSetup(c, r.Target)
-	if r.Action != "on" && f.mode().Needs(r.Target) {
+	if r.Action != "on" && f.isPairPeer(r.Target) {
 		setup = setup.ByPower() // in a pair, a device that only blocks storage is no proof (rule P3)
 	}
 	return fencing.Fence(ctx, setup, r, f.limiter.Around(f.runDevice))
@@ -170,7 +177,7 @@ func (f *fences) deviceSetup(c *cib.CIB, target string) (setup fencing.Setup) {
 
 // runDevice is a [fencing.Runner]. It uses the first of the device's nodes that can be reached and has the agent.
 func (f *fences) runDevice(ctx context.Context, call fencing.Call) (result resources.Result, delegate string) {
-	call = call.WithBoot(f.newestBoot)
+	call = call.WithBoot(f.newestBoot) // sbd, which fences through a shared disk, must know the target's boot
 	result = resources.Result{Status: resources.StatusNoFenceDevice, Reason: "no online node can run this fence device"}
 	for _, node := range call.Device.Nodes {
 		result = f.runDeviceOn(ctx, node, call)
@@ -192,14 +199,15 @@ func (f *fences) runDeviceOn(ctx context.Context, node string, call fencing.Call
 	return result
 }
 
-// runForDC runs a device at the DC's request. If the DC of a pair has itself fenced, this node also records the proof,
-// because nobody else will learn of the success.
+// runForDC runs a device at the DC's request. In a pair, the target may be the DC itself, which will not live to see
+// the success. If this one call is enough to switch it off, this node therefore records the fencing and the proof.
 func (f *fences) runForDC(ctx context.Context, call fencing.Call) resources.Result {
-	provesPeerOff := f.mode().Needs(call.Target) && f.deviceSetup(f.cib(), call.Target).Suffices(call)
+	provesPeerOff := f.isPairPeer(call.Target) && f.deviceSetup(f.cib(), call.Target).Suffices(call)
 	if !provesPeerOff {
 		return f.runLocally(ctx, call)
 	}
-	ctx, release := f.proofs.Outlast(ctx, call.Target) // the request ends when its sender loses power
+	// The request ends when its sender loses power, but the fencing must go on.
+	ctx, release := f.proofs.Outlast(ctx, call.Target)
 	defer release()
 	requested := command.RecordOf(f.cib(), call.Target).FenceRequest()
 	event := fencing.Event{
@@ -242,7 +250,7 @@ func (f *fences) runAgent(ctx context.Context, call fencing.Call) resources.Resu
 
 // fenceWithoutDevice falls back on the target's watchdog. If that does not work, it adds the reason to noDevice.
 func (f *fences) fenceWithoutDevice(ctx context.Context, target string, noDevice error) error {
-	if f.mode().Needs(target) { // in a pair, a watchdog is no proof (rule P3)
+	if f.isPairPeer(target) { // in a pair, a watchdog is no proof (rule P3)
 		return fmt.Errorf("%w; in a two-node cluster, "+
 			"only a device that cuts the power or resets the machine counts as fencing", noDevice)
 	}
@@ -271,7 +279,7 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 	f.post(controller.LeaseWithheld{Target: target, Caller: done})
 	select {
 	case err := <-done:
-		if err == nil && f.store.LeaseEnd(term) <= f.clock() {
+		if err == nil && f.store.LeaseEnd(term) <= f.clock() { // its right to act as DC has ended
 			return controller.ErrDeposed // this node was paused, and another DC may have given the target a lease
 		}
 		return err
@@ -282,13 +290,13 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 
 // peerContact is what the heartbeats of a pair say about the target of a fencing.
 type peerContact struct {
-	boot  uint64 // the number of its newest boot
+	boot  uint64 // the number of its newest boot; 0 if unknown
 	heard bool   // it is the peer, and was heard lately
 }
 
 func (f *fences) contactWith(target string) peerContact {
 	boot, heard := f.proofs.Heard(target)
-	// A pair disconnects a moment before the peer's last heartbeat expires.
+	// A pair gives its peer up (Disconnected) a moment before the last heartbeat is too old. That counts as silence.
 	return peerContact{boot: boot, heard: heard && !f.mode().Disconnected}
 }
 

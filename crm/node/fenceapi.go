@@ -24,10 +24,10 @@ import (
 // Fence fences a node and returns when that is done or has failed.
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	r.Action = cmp.Or(r.Action, "reboot")
-	if r.Action != "on" && f.awaitsProof(r.Target) {
+	if r.Action != "on" && f.needsProofThatOff(r.Target) {
 		return f.fencePeer(ctx, r)
 	}
-	if r.Correction != nil {
+	if r.Correction != nil { // the user overrides a device's parameters; see acceptCorrection
 		return api.FenceEvent{}, apiErrorf(api.CodeUsage, "a device can be corrected for one fencing only while "+
 			"a pair waits for that node: change the device's configuration instead")
 	}
@@ -41,13 +41,14 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 	return askDC(ctx, f.gateway, local, remote)
 }
 
-// awaitsProof reports whether node is this machine's lost peer, from which it cannot take over without proof.
-func (f *fences) awaitsProof(node string) bool {
+// needsProofThatOff reports whether node is the lost peer of a pair, from which this machine must yet take over.
+func (f *fences) needsProofThatOff(node string) bool {
 	mode := f.mode()
 	_, heard := f.proofs.Heard(node)
-	runsWithoutPeer := mode.Scope != nil
+	runsWithoutPeer := mode.Scope != nil // Scope says what a machine may run on its own
 	peerIsLost := runsWithoutPeer || !heard
-	return mode.Waits && mode.Needs(node) && peerIsLost
+	waitsForThisPeer := mode.Waits && mode.Needs(node)
+	return waitsForThisPeer && peerIsLost
 }
 
 // fencePeer fences the lost peer of a pair, and returns when this machine has taken over.
@@ -114,7 +115,7 @@ func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, c fenci
 		f.recordOrDefer(failure)
 		return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 	}
-	f.post(done)
+	f.post(done) // the DC's controller can now recover the target's resources
 	return api.FenceEvent{
 		Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
 		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now(),
@@ -131,7 +132,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name,
 		Reason: command.ConfirmedByHand, Requested: time.Now(),
 	}
-	if f.mode().Needs(target) {
+	if f.isPairPeer(target) {
 		return f.confirmPeer(ctx, event)
 	}
 	if err := f.refuseMistakenPeer(target); err != nil {
@@ -168,11 +169,13 @@ func errStillResponding(node string) error {
 
 // refuseMistakenPeer returns an error if the administrator of a pair has named this machine, or an unknown one.
 func (f *fences) refuseMistakenPeer(target string) error {
-	if peer := f.mode().Needed; target == f.name && peer != "" {
+	peer := f.mode().Needed // "" unless this is a pair that needs both votes
+	if target == f.name && peer != "" {
 		return apiErrorf(api.CodeUnsafe, "node %s is this machine; the node that does not respond is %s: "+
 			"make sure that it is off, then confirm %[2]s", target, peer)
 	}
-	if waiting := refuseWaiting(f.mode()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
+	waiting := refuseWaiting(f.mode()) // not nil while the pair waits for the peer; it says what to do
+	if waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return apiErrorf(api.CodeNoSuch, "node %s is not the other node of this pair. %v", target, waiting)
 	}
 	return nil
@@ -183,6 +186,7 @@ func (f *fences) confirmPeer(ctx context.Context, event fencing.Event) error {
 	if _, heard := f.proofs.Heard(event.Target); heard {
 		return errStillResponding(event.Target)
 	}
+	// The confirmation is handed in as a fencing that succeeds at once.
 	submitProof := f.proofs.BeginFencing(event.Target, proofSourceOf(event.Client))
 	submitProof(&command.Fencing{At: event.Requested, Cause: event.Reason, By: alerts.By(event)})
 	err := f.proofs.AwaitAlone(ctx)
@@ -245,7 +249,7 @@ func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 	local := func() ([]api.FenceEvent, error) {
 		return append([]api.FenceEvent{}, f.history.List(target)...), nil // never nil, so that the JSON is a list
 	}
-	if waitsAlone(f.mode()) {
+	if waitsAlone(f.mode()) { // a machine of a pair without its peer has no DC to ask
 		return local()
 	}
 	remote := func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
@@ -281,7 +285,8 @@ func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevi
 	out := []api.FenceDevice{}
 	for _, device := range setup.Devices {
 		cannotFence := target != "" && device.Knows(target) == fencing.No
-		if cannotFence && levelOf[device.ID] == 0 {
+		isInLevel := levelOf[device.ID] != 0 // a fencing level names its devices explicitly
+		if cannotFence && !isInLevel {
 			continue
 		}
 		// A device whose parameters differ between nodes is in the setup several times in a row. It is listed once.

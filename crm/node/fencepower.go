@@ -52,7 +52,7 @@ func (f *fences) refuteOff(ctx context.Context, call fencing.Call) bool {
 // heartbeats have ceased is not asked.
 func (f *fences) stillAnswers(ctx context.Context, node string) bool {
 	silent := f.heartbeater.isSilent(node)
-	if isPeer := f.mode().Needs(node); isPeer { // the machines of a two-node cluster have heartbeats of their own
+	if f.isPairPeer(node) { // the machines of a two-node cluster have heartbeats of their own
 		_, heard := f.proofs.Heard(node)
 		silent = !heard
 	}

@@ -61,15 +61,17 @@ func (f *forecaster) get(facts forecast.Facts, maxAge time.Duration) (_ forecast
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	sameFacts := key == f.key && slices.Equal(facts.Voters, f.voters)
-	expired := !f.last.Until.IsZero() && !facts.Status.Now.Before(f.last.Until) // as by a rule about the date
+	// A forecast has an end (Until) if it depends on the time, as through a rule about the date.
+	expired := !f.last.Until.IsZero() && !facts.Status.Now.Before(f.last.Until)
 	if sameFacts && !expired {
 		return f.last, false
 	}
+	// A warning about a blocked failover must go as soon as its cause does, so such a forecast is never kept outdated.
 	nothingBlocked := len(f.last.Services) > 0 && len(f.last.With(forecast.Blocked)) == 0
 	if nothingBlocked && time.Since(f.madeAt) < maxAge {
 		return f.last, true
 	}
-	facts.Devices = fencing.Ways
+	facts.Devices = fencing.Ways // the function that finds the fence devices for a node
 	f.last = forecast.Make(facts)
 	f.madeAt = time.Now()
 	f.key, f.voters = key, facts.Voters

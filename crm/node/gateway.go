@@ -40,9 +40,9 @@ type gateway struct {
 
 	fabric  transport.Fabric
 	rpc     caller
-	checker *tcpChecker
+	checker *tcpChecker // is notified of requests that get no answer
 
-	knownIndex atomic.Uint64            // the highest log index that this node has reported as committed
+	knownIndex atomic.Uint64            // the highest log index that this node has confirmed to a caller
 	lastDC     atomic.Pointer[dcClient] // the client that was last used, with its open connections
 }
 
@@ -128,6 +128,7 @@ func (g *gateway) proposeThrough(ctx context.Context, leader string, e command.E
 
 // proposeHere commits an entry for another node that takes this one for the leader.
 func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposeResult {
+	// ProposeShared commits only to the replicated log, never to the private copy of a machine that has lost its peer.
 	reply, _, err := g.commit(ctx, e, g.store.ProposeShared)
 	if err == nil {
 		return proposeResult{Reply: reply, Index: g.store.Snapshot().Index}
@@ -147,23 +148,27 @@ const maxCommitTries = 20
 
 type proposeFunc func(context.Context, command.Entry) (command.Reply, error)
 
-// commit adapts an entry to the running cluster ([command.Live]) and hands it to this node's store. It also returns the
-// adapted entry. A follower must send that one to the leader, because a leader of an older release would not adapt it.
+// commit adapts an entry to the running cluster ([command.Live]) and hands it to this node's store. For example, a
+// change that replaces the whole configuration is made to keep the nodes that are members.
 //
-// The adapted entry may be valid only for the current CIB. The leader then pins it to that version, and begins again if
-// another change comes first.
+// Such an adaptation is right only for the CIB that it was made from. So the leader pins the entry to that version: the
+// CIB refuses it with exit.Old if another change comes first, and commit begins again.
+//
+// commit also returns the adapted entry. A follower must send that one to the leader, because a leader of an older
+// release would not adapt it.
 func (g *gateway) commit(
 	ctx context.Context, e command.Entry, propose proposeFunc,
 ) (command.Reply, command.Entry, error) {
 	for range maxCommitTries {
 		current := g.cib()
-		adapted, needsPin, invalid := command.Live(current, e, g.members())
+		adapted, needsPin, invalidErr := command.Live(current, e, g.members())
 		isLeader := g.store.DC().Leader == g.name
 		pinned := needsPin && isLeader
 		switch {
-		case invalid != nil && isLeader:
-			return command.Reply{Code: exit.Of(invalid), Msg: invalid.Error(), Version: current.Version()}, e, nil
-		case invalid != nil: // a follower's CIB may be outdated, so the leader decides
+		case invalidErr != nil && isLeader:
+			refused := command.Reply{Code: exit.Of(invalidErr), Msg: invalidErr.Error(), Version: current.Version()}
+			return refused, e, nil
+		case invalidErr != nil: // a follower's CIB may be outdated, so the leader decides
 			adapted = e
 		case pinned:
 			change := *adapted.Change // a copy, because e may share it
@@ -240,11 +245,12 @@ func (g *gateway) noDCRemedy() string {
 	return `; bring back a majority of the voters ("crm cluster status" lists them, and shows what to do)`
 }
 
-// noteIndex records that this node has reported all entries up to index as committed, so that later reads include them.
+// noteIndex raises knownIndex. Call it when a caller learns that the entries up to index are committed. This node's own
+// copy may not have them yet, and awaitOwnWrites then waits for them.
 func (g *gateway) noteIndex(index uint64) {
 	if g.store.DC().Leader == g.name {
-		// A leader has applied them already. Its index may even be from a private copy of the CIB, which the machine of
-		// a two-node cluster uses while its peer is lost, and which the log never reaches.
+		// A leader has applied them already, so there is nothing to wait for. Waiting could even be in vain: a machine
+		// of a two-node cluster that has lost its peer leads a private copy, whose indexes the log may never reach.
 		return
 	}
 	known := g.knownIndex.Load()

@@ -37,7 +37,7 @@ func (h *heartbeater) stillLost(ctx context.Context, node string) error {
 
 // presence returns what the DC (the elected coordinator) hears of a node. Any other node hears nothing.
 func (h *heartbeater) presence(node string) lease.Presence {
-	presence := lease.Absent
+	presence := lease.Absent // only the DC has a detector
 	h.update(func() {
 		if h.detector != nil {
 			presence = h.detector.Presence(h.clock(), node)
@@ -52,9 +52,10 @@ type grantReceipt struct {
 	term uint64
 }
 
-// noteGrant records that this node has got a lease. Normally the DC reports a node's hiccup. It cannot know the length
-// if it was elected meanwhile, or is the node itself, so then this node reports it.
-func (h *heartbeater) noteGrant(grant lease.Grant) {
+// checkForOwnHiccup is called for each grant of a lease to this node, and measures the gap since the last one. Normally
+// the DC reports a node's hiccup. But it does not know the length if it was elected during the gap, or is the node
+// itself. Then this node reports it.
+func (h *heartbeater) checkForOwnHiccup(grant lease.Grant) {
 	last := h.lastGrant
 	h.lastGrant = grantReceipt{at: h.clock(), term: grant.Term}
 	isFirstGrant := last.at <= 0
@@ -62,7 +63,7 @@ func (h *heartbeater) noteGrant(grant lease.Grant) {
 	if isFirstGrant || dcSawTheGap {
 		return
 	}
-	if backInTime := h.permit.UntilDue() > 0; backInTime {
+	if backInTime := h.permit.UntilDue() > 0; backInTime { // the stop of its resources is not due
 		h.reportHiccup(h.name, h.lastGrant.at-last.at)
 	}
 }
@@ -90,6 +91,6 @@ func (h *heartbeater) toleratesStalls() bool {
 	}
 	// The disk may have stalled right after a boot, before the log was read. A follower then asks anyway, and the DC
 	// decides. A leader has nobody who would decide for it.
-	isLeader := h.dc.Elected != 0
+	isLeader := h.dc.Elected != 0 // the time of this node's election
 	return !isLeader
 }

@@ -36,15 +36,15 @@ type host struct {
 	cib    func() *cib.CIB
 	mode   func() pair.Mode // what the rules for a two-node cluster demand now
 
-	witness       bool // systole.conf makes this node a witness
-	liveness      *liveness
+	witness       bool      // systole.conf makes this node a witness
+	liveness      *liveness // probes whether a lost node still answers
 	gateway       *gateway
 	documents     *documents
-	voters        *voterManager
-	departure     *departure // takes this node out of the cluster
-	heard         *beatInfos // what the DC has heard from each node
-	joinChecker   *joinChecker
-	probation     probation
+	voters        *voterManager                      // decides which members vote
+	departure     *departure                         // takes this node out of the cluster
+	heard         *beatInfos                         // what the DC has heard from each node
+	joinChecker   *joinChecker                       // tests a third node before it joins a two-node cluster
+	probation     probation                          // the progress of such a node towards its vote
 	withholdLease func(node string) (release func()) // keeps a node from renewing its right to run resources
 	suspects      func() []string                    // the nodes that are silent, but not yet lost
 }
@@ -166,12 +166,12 @@ func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 	if err := cmp.Or(h.voters.refuseMajorityLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
 		return nil, err
 	}
-	stay, err = h.departure.drain(ctx, h.departure.hasLostDC)
+	stay, err = h.departure.drain(ctx, h.departure.hasLostDC) // fails if the DC is lost meanwhile
 	if err != nil {
 		stay()
 		return stay, err
 	}
-	h.departure.resign(ctx)
+	h.departure.resign(ctx) // gives up the vote
 	return stay, nil
 }
 
@@ -219,7 +219,7 @@ func (h *host) keepVoters(ctx context.Context) {
 			h.departure.handOver(ctx) // only another DC can take it
 			continue
 		}
-		h.evictStalledJoiners(ctx, heard)
+		h.evictStalledJoiners(ctx, heard) // a third node that never gets its vote would leave two that need each other
 	}
 }
 
@@ -249,8 +249,8 @@ func (h *host) markWitness(ctx context.Context) {
 	}
 }
 
-// isWronglyMarked reports whether the CIB lacks this node's mark as a witness, or has one that should go. Only the
-// attributes that [command.AsWitness] has added may go, not an administrator's.
+// isWronglyMarked reports whether the CIB lacks the node attributes that make this node a witness, or has them although
+// it is none. They may go only if Systole has added them ([command.MadeWitness]), and not an administrator.
 func (h *host) isWronglyMarked() bool {
 	for node := range h.cib().Section("nodes").Each("node") {
 		if node.Get("uname") != h.name {

@@ -15,12 +15,12 @@ import (
 
 // nextIncarnation returns the number of this run. It is higher than all earlier ones, even if the clock was set back.
 //
-// If sameBoot is true, kept is what the last run has saved in /run. forgotten is the newest run that this machine
-// forgot when it was restored from a snapshot, or 0.
+// If sameBoot is true, kept is what the last run has saved in /run. forgotten is 0 unless the machine was restored from
+// a snapshot. Then it is the number of the newest run after that snapshot, of which the disk knows nothing.
 func (n *Node) nextIncarnation(kept leaseholder.Saved, sameBoot bool, forgotten uint64) (uint64, error) {
-	newestKnown := max(n.record().Incarnation, forgotten)
+	newestKnown := max(n.record().Incarnation, forgotten) // record is what the cluster knows about this node
 	if sameBoot && kept.Incarnation >= newestKnown {
-		return kept.Incarnation + 1, nil
+		return kept.Incarnation + 1, nil // one more restart within this boot
 	}
 	byClock := uint64(max(n.started.UnixMilli(), 0))
 	afterLastBoot := controller.Boot(newestKnown) + 1

@@ -107,7 +107,7 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 		"a start of the next plan":      {pendingOrder{orderMessage: order(5, resources.ActionStart, 0)}, false},
 		"a start that may have arrived": {pendingOrder{orderMessage: order(4, resources.ActionStart, 0), mayHaveArrived: true}, false},
 	} {
-		if got := r.withdraws(&c.parcel); got != c.want {
+		if got := r.isWithdrawn(&c.parcel); got != c.want {
 			t.Errorf("%s: withdrawn is %v", name, got)
 		}
 	}

@@ -11,7 +11,7 @@ var auxiliaryMutants = []mutant{
 	{name: "A1 a vote comes with the recall", test: "crm/consensus/store.TestNextChange",
 		edits: []edit{{"crm/consensus/store/voters.go", "Step: Recall,", "Step: Promote,"}}},
 	{name: "A2 nobody prolongs", test: farmStory("the_DC_crashes"),
-		edits: []edit{{"crm/node/answer.go", "h.prolong(beat)", ""}}},
+		edits: []edit{{"crm/node/answer.go", "h.prolongAuxiliaryLease(beat)", ""}}},
 	{name: "A2 a bound voter prolongs", test: farmStory("cut_for_good"),
 		edits: []edit{{"crm/consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&"}}},
 	{name: "A2 a booted machine prolongs", test: farmStory("an_old_log"),
