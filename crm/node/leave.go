@@ -29,7 +29,11 @@ import (
 //  2. It gives up its raft vote, and the DC role if it has that.
 //  3. Its last beats say that it leaves, so that the DC does not take its silence for a failure.
 //
-// Every wait here must end when the nodes that it waits for are gone.
+// Every wait here must end when the nodes that it waits for are gone. Most limits are multiples of DetectWithin, the
+// length of silence after which the cluster takes a node for lost.
+//
+// A two-node cluster (a pair) has no majority without both machines. So the one that leaves "resigns": it gives its
+// vote to its peer, which then goes on as the only voter.
 
 const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
@@ -61,26 +65,26 @@ type departure struct {
 	clock   lease.Clock
 	log     *slog.Logger
 	store   departureStore
-	cib     func() *cib.CIB // this node's copy of the replicated configuration and status
-	mode    func() pair.Mode
+	cib     func() *cib.CIB  // this node's copy of the CIB, the replicated configuration and status
+	mode    func() pair.Mode // what the rules for a pair demand now
 
 	voters   *voterManager
-	pairVote pairVote // this machine's vote in a two-node cluster (a pair)
-	gateway  *gateway
-	exec     *executor.Executor
+	pairVote pairVote            // this machine's vote in a two-node cluster (a pair)
+	gateway  *gateway            // writes to the replicated log
+	exec     *executor.Executor  // runs the resources on this node
 	permit   *leaseholder.Permit // this node's lease
 	heard    *beatInfos          // what the other nodes' beats say, if this node is the DC
 	strays   strays              // the resources that run here without the DC's knowledge
 
 	beatNow     chan struct{}      // makes the heartbeater send a beat at once
-	stopDaemon  func(cause string) // Config.Stop
-	showWaiting func(text string)  // Config.Waiting
+	stopDaemon  func(cause string) // ends the daemon (Config.Stop)
+	showWaiting func(text string)  // shows the service manager what the shutdown waits for (Config.Waiting)
 
-	stage        atomic.Int32
-	restartPause atomic.Int64 // the time that the beats ask for to restart the daemon, in nanoseconds
+	stage        atomic.Int32 // holds a stage
+	restartPause atomic.Int64 // the length of the lease that the beats ask for to cover a restart; 0 for none
 
-	orderedToLeave chan struct{} // signals that the DC has moved everything away, and orders this node to leave
-	orderedUnasked chan struct{} // signals such an order that this node has not asked for
+	orderedToLeave   chan struct{} // signals that the DC has moved everything away, and orders this node to leave
+	unrequestedOrder chan struct{} // signals such an order that this node has not asked for
 }
 
 func (d *departure) inStage(s stage) bool { return stage(d.stage.Load()) == s }
@@ -93,13 +97,16 @@ func (d *departure) Leave(ctx context.Context) error {
 		errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
 	defer cancel()
 
+	// Maintenance changes what the node does at the end of its lease to "ignore", which means that it stops nothing.
+	// Until this node has adopted that policy, the option alone does not make it safe to leave resources running.
 	maintenanceInEffect := optionsOf(d.cib()).Maintenance() && d.permit.Policy() == lease.PolicyIgnore
 	if maintenanceInEffect && len(d.exec.Active()) > 0 {
 		return d.leaveResourcesRunning(ctx)
 	}
 
+	waitingIsUseless := func() bool { return d.idleWithoutLease() || d.hasLostDC() }
 	stopReminders := d.startReminders(drainCtx)
-	_, err := d.drain(drainCtx, func() bool { return d.idleWithoutLease() || d.hasLostDC() })
+	_, err := d.drain(drainCtx, waitingIsUseless)
 	stopReminders()
 	if err != nil {
 		d.log.Warn("this node is now stopping its resources itself", "cause", err)
@@ -110,7 +117,8 @@ func (d *departure) Leave(ctx context.Context) error {
 		return err
 	}
 	if len(d.exec.Active()) > 0 {
-		// Only unmanaged resources are left. The kernel must not block their addresses when the lease ends.
+		// Only unmanaged resources are left, and they go on running. So switch off the guard, the firewall rule that
+		// would block their virtual IPs when the lease ends.
 		d.permit.ReleaseGuard()
 	}
 	d.awaitVotePassedOn(ctx)
@@ -123,7 +131,7 @@ func (d *departure) Leave(ctx context.Context) error {
 func (d *departure) leaveResourcesRunning(ctx context.Context) error {
 	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; " +
 		"the cluster will manage them again when the daemon is back")
-	d.deliverResults(ctx)
+	d.awaitResultsInLog(ctx)
 	d.resign(ctx)
 	d.handOver(ctx)
 	return nil
@@ -150,7 +158,8 @@ func (d *departure) drain(ctx context.Context, dcIsGone func() bool) (stay func(
 	d.enter(stageDraining)
 	stay = func() { d.cancelDrain(context.WithoutCancel(ctx)) }
 	if d.mode().SurvivesOneLoss {
-		// In a healthy pair, hand over now, so that the DC does not change while the resources start on the peer.
+		// This is a healthy pair. Give the peer the DC role now, so that the DC does not change while the resources
+		// start there.
 		d.handOver(ctx)
 	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")
@@ -243,7 +252,7 @@ func (d *departure) idleWithoutLease() bool {
 // hasLostDC reports whether this node has been without a lease for longer than the election of a DC takes.
 func (d *departure) hasLostDC() bool {
 	electionIsOverdue := d.clock() >= d.permit.End()+2*d.timing.DetectWithin
-	hadTimeForFirstLease := time.Since(d.started) >= 10*d.timing.DetectWithin
+	hadTimeForFirstLease := time.Since(d.started) >= 10*d.timing.DetectWithin // a new daemon begins without one
 	return electionIsOverdue && hadTimeForFirstLease
 }
 
@@ -258,14 +267,15 @@ func cancelWhen(ctx context.Context, dcIsGone func() bool) (context.Context, fun
 }
 
 // awaitVotePassedOn waits until the DC has given this node's vote to a node that has none, if there is such a node.
+// It does not wait without a lease, because there is then no DC that could move the vote.
 func (d *departure) awaitVotePassedOn(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
 	d.gateway.awaitOwnWrites(ctx) // the order to leave may have arrived before this node's CIB shows its own request
 	for d.store.Voters().Has(d.name) && d.permit.Remaining() > 0 {
-		change, isDue := d.voters.expectedChange()
-		if change.ID == d.store.ID() { // a DC does not take its own vote away
-			d.handOver(ctx)
+		change, isDue := d.voters.expectedChange() // the next change of votes that the DC should make
+		if concernsOwnVote := change.ID == d.store.ID(); concernsOwnVote {
+			d.handOver(ctx) // if this node is the DC, it cannot take its own vote away, so another node must
 		}
 		if !isDue || !wake.Sleep(ctx, leavePoll) {
 			return
@@ -275,7 +285,7 @@ func (d *departure) awaitVotePassedOn(ctx context.Context) {
 
 // announceLeaving gives up this node's roles, and sends the beats that say that it leaves.
 func (d *departure) announceLeaving(ctx context.Context) error {
-	d.deliverResults(ctx)
+	d.awaitResultsInLog(ctx)
 	d.resign(ctx)
 	d.handOver(ctx)
 	d.enter(stageAnnounced)
@@ -288,12 +298,13 @@ func (d *departure) announceLeaving(ctx context.Context) error {
 	return nil
 }
 
-// deliverResults waits a moment until the replicated log has the results of all operations. It gives up early if there
-// is no leader that could write them.
-func (d *departure) deliverResults(ctx context.Context) {
+// awaitResultsInLog waits a moment until the replicated log has the results of all operations. It gives up early if
+// there is no leader that could write them.
+func (d *departure) awaitResultsInLog(ctx context.Context) {
 	ctx, cancelTimeout := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
 	defer cancelTimeout()
-	ctx, cancel := cancelWhen(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
+	hasNoLeader := func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" }
+	ctx, cancel := cancelWhen(ctx, hasNoLeader)
 	defer cancel()
 	if err := d.exec.Settled(ctx); err != nil {
 		d.log.Warn("the results of some operations may not be recorded", "err", err)
@@ -304,7 +315,8 @@ func (d *departure) deliverResults(ctx context.Context) {
 // have stopped, because the DC assumes that a silent machine without a vote runs nothing.
 func (d *departure) resign(ctx context.Context) {
 	if d.mode().SurvivesOneLoss {
-		// In a healthy pair, hand over first. Otherwise this node's lease would end before the peer may lead.
+		// This is a healthy pair. Give the peer the DC role first. Otherwise this node's lease would end before the
+		// peer may lead.
 		d.handOver(ctx)
 	}
 	d.pairVote.Resign(ctx)
@@ -313,7 +325,8 @@ func (d *departure) resign(ctx context.Context) {
 // handOver gives the DC role to another voter, if this node has the role and another voter can take it.
 func (d *departure) handOver(ctx context.Context) {
 	leadership := d.store.DC()
-	leadsOthers := leadership.Active && !leadership.Apart // Apart: it has lost its peer, and leads only itself
+	isDC, hasLostPeer := leadership.Active, leadership.Apart
+	leadsOthers := isDC && !hasLostPeer // a machine of a pair that has lost its peer is DC only of itself
 	if !leadsOthers || d.store.OnlyVoter() {
 		return
 	}
@@ -326,16 +339,17 @@ func (d *departure) handOver(ctx context.Context) {
 func (d *departure) shutdownOrdered() {
 	wake.Nudge(d.orderedToLeave)
 	if d.inStage(stageStaying) {
-		wake.Nudge(d.orderedUnasked)
+		wake.Nudge(d.unrequestedOrder)
 	}
 }
 
-// run ends the daemon if the DC orders a shutdown that this node has not asked for. In a pair it resigns first.
+// run ends the daemon if the DC orders a shutdown that this node has not asked for, as when an administrator removes
+// the node. Nobody calls Leave then, so a machine of a pair must resign here.
 func (d *departure) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-d.orderedUnasked:
+	case <-d.unrequestedOrder:
 	}
 	if d.mode().Paired {
 		d.announceLeaving(ctx)

@@ -44,14 +44,15 @@ func needsTrial(before *cib.CIB, change *command.Change) bool {
 func (d *documents) trial(ctx context.Context, entry command.Entry) (reply command.Reply, err error) {
 	triedOn := d.cib()
 	if !needsTrial(triedOn, entry.Change) {
-		return command.Reply{}, nil
+		return command.Reply{}, nil // the code of an empty reply is exit.OK
 	}
 	reply, err = tryWithinLimits(ctx, triedOn, entry)
 	if err != nil || reply.Code == exit.OK {
 		return reply, err
 	}
 	if mode := d.mode(); mode.RefusesChanges || waitsAlone(mode) {
-		// This machine has lost its only peer. No other node will see the change, and proposeApart explains more.
+		// This machine of a two-node cluster has lost its peer, so the change will not reach the log. Let it pass the
+		// trial: the caller then applies it on this machine alone, or refuses it with a better explanation.
 		return command.Reply{}, nil
 	}
 	// This node's copy may lack a committed change that the refused one builds on. So try again with the newest CIB.

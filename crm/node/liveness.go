@@ -14,6 +14,9 @@ import (
 // This file finds the lost nodes whose daemons are still running. An administrator may confirm that a lost node is off,
 // and the cluster then starts its resources elsewhere. For a node that still runs, they would run twice. So such a
 // confirmation is refused, and the status must not advise it.
+//
+// A confirmation uses answersNow, which is thorough and may take seconds. The status must not wait. So a loop calls
+// poll in the background, and the status reads the last result with answering and answered.
 
 const (
 	// confirmTimeout is how long a node is probed before a confirmation. It covers a lost SYN, and a port that is

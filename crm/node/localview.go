@@ -34,7 +34,7 @@ type localView struct {
 	fabric transport.Fabric
 }
 
-// hasQuorum reports whether this node is the DC, or has a lease.
+// hasQuorum reports whether this node is the DC, or has a lease. Either shows that the cluster around it works.
 func (v localView) hasQuorum() bool { return v.store.DC().Active || v.permit.Remaining() > 0 }
 
 // auxiliaries lists the nodes that have no vote beside a two-node cluster (a pair).
@@ -47,8 +47,9 @@ func (v localView) auxiliaries() (names []string) {
 	return names
 }
 
-// pairWithoutDC detects a special case: this node is an auxiliary, and the pair has no DC, but its machines still
-// extend this node's lease. It returns their names in that case, and otherwise nil.
+// pairWithoutDC returns the names of the pair's two machines in one special case, and otherwise nil. This node is an
+// auxiliary, and the two have lost contact with each other, so there is no DC. But they still extend this node's lease.
+// Its resources therefore go on running, although nobody updates the CIB.
 func (v localView) pairWithoutDC() []string {
 	if !v.store.IsAuxiliary(v.name) {
 		return nil
@@ -66,7 +67,7 @@ func (v localView) pairWithoutDC() []string {
 // operation histories of other nodes stay as they were.
 func (v localView) shownCIB(snapshot store.Snapshot) *cib.CIB {
 	c := v.withNewestCIB(snapshot).CIB
-	if v.pairWithoutDC() != nil {
+	if v.pairWithoutDC() != nil { // nothing has stopped here, so only the DC and the silent nodes need correcting
 		return command.WithoutDC(c, v.unheard())
 	}
 	if v.hasQuorum() {
@@ -100,14 +101,14 @@ func (v localView) unreportedStops(c *cib.CIB) command.Entry {
 	}
 	entry := command.OwnEntry(command.KindResult, v.name, time.Now())
 	record := command.RecordOf(c, v.name)
-	for _, id := range record.MayRun() {
+	for _, id := range record.MayRun() { // all that the CIB does not show as stopped on this node
 		history := record.History(id)
 		role, isActive := actualRoles[id]
-		var missing resources.Action
+		var missing resources.Action // the operation that the history lacks
 		switch {
 		case !isActive:
 			missing = resources.ActionStop
-		case role == executor.RoleStarted && showsPromotion(history):
+		case role == executor.RoleStarted && showsPromotion(history): // it runs, but is no longer promoted
 			missing = resources.ActionDemote
 		default:
 			continue // the CIB is right

@@ -10,6 +10,7 @@
 //	beat      a heartbeat, with which a node asks the DC to renew its lease
 //	ride-out  the grace period after the end of the lease; then no-quorum-policy applies, which usually means a stop
 //	pair      a cluster of two machines, which follows its own rules when one is silent
+//	fencing   cutting a lost node's power or storage, so that its resources may safely start elsewhere
 //
 // These are the main parts. They run at the same time, and all end before Run returns:
 //
@@ -93,7 +94,7 @@ type Config struct {
 	// Guard makes the kernel block this node's virtual IPs when the lease ends, even if this process hangs or is dead.
 	// It may be nil.
 	Guard leaseholder.Guard
-	// FlushGuard returns when the kernel has Guard's last renewal; nil means that it always has.
+	// FlushGuard waits until the kernel has got the newest end of the lease from Guard; nil if no wait is needed.
 	FlushGuard func(context.Context)
 	// Harmless reports whether an agent's resources are harmless after the end of the lease, because Guard blocks them
 	// or they may run on two nodes. If this node is lost, the cluster waits until all other resources have surely
@@ -105,8 +106,8 @@ type Config struct {
 	Wire Wire
 	// Watchdog is the timeout of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
-	// AllowWatchdog sets how much of the ride-out may be added to that timeout. A reduction must be in effect when it
-	// returns without an error. It may be nil.
+	// AllowWatchdog sets how much of the ride-out may be added to that timeout, so that a short loss of contact does
+	// not reset the machine. A reduction must be in effect when it returns without an error. It may be nil.
 	AllowWatchdog func(time.Duration) error
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
@@ -219,7 +220,7 @@ type Node struct {
 	manualStarts manualStarts
 	api          backend
 	alerts       *alerts.Dispatcher // nil without alerts
-	pairParts
+	pairParts                       // the two-node protocol (pair.go)
 }
 
 // Mount adds the handlers. Call it before Run. It is separate from New because they need the node (see [Node.Host]).
@@ -343,18 +344,20 @@ func (n *Node) UntilPolicyDue() time.Duration { return n.permit.UntilDue() }
 // RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
 func (n *Node) RideOutLeft() time.Duration { return min(n.permit.RideOut(), n.permit.UntilDue()) }
 
-// Ignoring reports whether this node goes on with all its resources when its lease ends.
+// Ignoring reports whether this node's policy is "ignore": it goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.permit.Policy() == lease.PolicyIgnore }
 
 // WatchdogCounts reports whether the cluster may rely on this node's watchdog, which must then not be switched off.
 func (n *Node) WatchdogCounts() bool {
-	return n.record().Watchdog > 0 && n.NeedsReset()
+	cibRecordsWatchdog := n.record().Watchdog > 0
+	return cibRecordsWatchdog && n.NeedsReset()
 }
 
 // NeedsReset reports whether the watchdog must reset this machine if it has no lease, to end what runs here now.
 func (n *Node) NeedsReset() bool {
-	spared := n.permit.Spared() // in a pair, the resources that may keep running, because the peer will not take them
-	allDataIsSpared := spared.Data
+	// In a pair, some resources are spared: they may keep running, because the peer will not take them.
+	spared := n.permit.Spared()
+	allDataIsSpared := spared.Data // whatever must stop shares no data, so a late stop damages nothing
 	if n.Ignoring() || allDataIsSpared {
 		return false
 	}

@@ -36,7 +36,7 @@ type overview struct {
 	log     *slog.Logger
 	store   diskReport
 	cib     func() *cib.CIB
-	mode    func() pair.Mode
+	mode    func() pair.Mode // what the rules for a two-node cluster demand now
 
 	// withNewestCIB adds to a snapshot the log entries that raft has not applied for lack of a majority.
 	withNewestCIB func(store.Snapshot) store.Snapshot
@@ -44,11 +44,11 @@ type overview struct {
 	cfg         *Config             // for the daemon's name, version and warnings
 	gateway     *gateway            // forwards requests to the DC
 	permit      *leaseholder.Permit // this node's lease: its permission to run resources, which the DC renews
-	joinChecker *joinChecker
-	liveness    *liveness
-	heartbeater *heartbeater
-	local       localView // what this node knows without a DC
-	unmanaged   *unmanaged
+	joinChecker *joinChecker        // knows why a new node cannot join
+	liveness    *liveness           // knows which lost nodes still run
+	heartbeater *heartbeater        // knows when each node was last heard, and which do not work
+	local       localView           // what this node knows without a DC
+	unmanaged   *unmanaged          // knows which unmanaged resources were stopped
 
 	controllerState *atomic.Pointer[controller.Snapshot] // what this node is doing as DC
 	changed         *wake.Bell                           // rings when the CIB or controllerState has changed
@@ -103,7 +103,7 @@ func (o *overview) currentDC(leadership store.DC) (name string, term uint64, has
 	switch {
 	case leadership.Apart: // this node has lost its peer, and coordinates only itself
 		name = o.name
-	case o.local.pairWithoutDC() != nil: // the two voters extend this node's lease, although neither is DC
+	case o.local.pairWithoutDC() != nil: // this node has no vote; the two that have one extend its lease without a DC
 		name = ""
 	}
 	return name, term, hasQuorum
@@ -158,7 +158,7 @@ func (o *overview) withDCsView(ctx context.Context, status api.Status, raftLeade
 		return status
 	}
 	dcIsAnotherNode := status.DC != "" && status.DC != o.name
-	dcStillLeads := status.DC == raftLeader
+	dcStillLeads := status.DC == raftLeader // during an election, no answer is to be expected
 	if dcIsAnotherNode && dcStillLeads && !forwardedByPeer(ctx) {
 		status.Faults = append(status.Faults, unansweredDC(status.DC))
 	}
@@ -218,7 +218,8 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 	// This covers an outage of the DC that the cluster tolerates (the option ride-out), and the election after it.
 	maxTimeWithoutDC := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin
 
-	// Wait for at least dcWait, because a short timeout is no reason to report a lost quorum.
+	// The DC is done only once it has planned for all changes committed by now, so get the log index of the last one.
+	// Wait for at least dcWait, the usual time to find a DC, because a short timeout must not report a lost quorum.
 	index, err := o.gateway.readIndexWithin(ctx, max(dcWait, min(timeout, maxTimeWithoutDC)))
 	if err != nil {
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
@@ -233,11 +234,11 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		askedAt := time.Now()
 		settled, err = askDC(ctx, o.gateway, waitHere, waitOnDC)
 		if err == nil {
-			o.gateway.noteIndex(settled.Index)
+			o.gateway.noteIndex(settled.Index) // so that the caller's next read on this node shows the settled state
 			return true
 		}
-		// Without a DC the request fails at once. So a slow failure means that there was a DC until now.
-		if time.Since(askedAt) > time.Second {
+		// Without a DC the request fails at once. So after a slow failure, the time without a DC has only just begun.
+		if hadDCUntilNow := time.Since(askedAt) > time.Second; hadDCUntilNow {
 			noDCDeadline = time.Now().Add(maxTimeWithoutDC)
 		}
 		return forwardedByPeer(ctx) || time.Now().After(noDCDeadline) // the forwarding node retries by itself

@@ -24,14 +24,15 @@ import (
 
 // checkHealth is called once per beat. It judges all nodes, and steps down if this node is the one that is at fault.
 func (h *heartbeater) checkHealth() {
-	if isLeader := h.dc.Elected != 0; !isLeader {
+	electedAt := h.dc.Elected // when raft made this node its leader; 0 if it is not the leader
+	if isLeader := electedAt != 0; !isLeader {
 		h.health = nil
 		return
 	}
-	if h.health == nil || h.health.Term() != h.dc.Term {
-		h.health = lease.NewHealth(h.timing, h.name, h.dc.Term, h.dc.Elected)
+	if isNewTerm := h.health == nil || h.health.Term() != h.dc.Term; isNewTerm {
+		h.health = lease.NewHealth(h.timing, h.name, h.dc.Term, electedAt)
 	}
-	if h.dc.Apart { // this machine has lost its only peer, and leads only itself
+	if h.dc.Apart { // this machine has lost its only peer, and leads only itself, so there is nobody to judge
 		return
 	}
 	now := h.clock()
@@ -39,7 +40,8 @@ func (h *heartbeater) checkHealth() {
 	for _, name := range peers {
 		h.observePeer(now, name)
 	}
-	h.health.SetOwnDiskStalls(h.store.RidesOutStall())
+	ownDiskStalls := h.store.RidesOutStall() // true only if the cluster tolerates such a stall
+	h.health.SetOwnDiskStalls(ownDiskStalls)
 
 	isDC := h.detector != nil
 	isDCWithoutOwnLease := isDC && h.permit.Remaining() == 0
@@ -49,7 +51,7 @@ func (h *heartbeater) checkHealth() {
 			"reason", string(reasonToStepDown), "term", h.dc.Term)
 	}
 	if isDC {
-		for _, name := range peers { // silent nodes too: a node is found to be flapping during one of its absences
+		for _, name := range peers { // silent ones too: a node that keeps dropping out is found faulty while it is away
 			h.detector.SetVerdict(name, h.health.Verdict(now, name))
 		}
 	}
@@ -61,13 +63,16 @@ func (h *heartbeater) observePeer(now time.Duration, node string) {
 	if h.checker.requestsFail(node) {
 		h.health.RequestCheck(node)
 	}
-	if h.health.BeginCheck(now, node) {
+	if isDue := h.health.BeginCheck(now, node); isDue { // if so, h.health now awaits the result
 		h.startPathCheck(node)
 	}
 }
 
-// startPathCheck tests the TCP path to a node in the background. The detector ignores the beats of a node that was
-// fenced. If such a node passes the check and runs nothing, its beats may count again (rule W4).
+// startPathCheck tests the TCP path to a node in the background. The result goes to h.health.
+//
+// The check has a second use. The detector ignores the beats of a node that was fenced, because they may be late
+// datagrams from before the fencing. A passed check shows that the daemon is alive now. If it also answers that it runs
+// no resources (Idle), the detector may let the beats of that run of the daemon (Incarnation) count again (rule W4).
 func (h *heartbeater) startPathCheck(node string) {
 	healthAtStart := h.health // an election during the check replaces h.health
 	h.workers.Go(func() {
@@ -90,19 +95,21 @@ func (h *heartbeater) updateHealth(now time.Duration, beat lease.Beat) {
 		return
 	}
 	isDC := h.detector != nil
-	isIgnored := isDC && h.detector.Ignores(node, beat.Incarnation)
+	isIgnored := isDC && h.detector.Ignores(node, beat.Incarnation) // that run of the daemon was fenced or replaced
 	h.health.Beat(now, beat, isIgnored)
 	if !isDC {
 		return
 	}
-	if h.expected[node].gone { // the node is returning, and should not have to wait for the next checkHealth
+	if isReturning := h.expected[node].gone; isReturning { // it beats, although the cluster has it on record as gone
+		// Observe it now, so that it need not wait for the next checkHealth. h.term is this DC's raft term.
 		h.health.Observe(node, h.store.Replication(h.term, node))
-		h.health.ForgetAbsences(node)
+		h.health.ForgetAbsences(node) // its resources were taken over, so its earlier gaps no longer count
 	}
 	h.detector.SetVerdict(node, h.health.Verdict(now, node))
 }
 
-// postConditions reports changes of the nodes' leases and disks to the controller, which plans where resources run.
+// postConditions reports each change of a node's condition to the controller, which plans where resources run. A
+// condition says whether the node's lease is about to end, and whether its disk stalls.
 func (h *heartbeater) postConditions(now time.Duration) {
 	for _, name := range h.nodes {
 		condition := h.detector.Condition(now, name)
@@ -132,7 +139,7 @@ func (h *heartbeater) faultOf(node string) (sentence string, lasted time.Duratio
 		return "", 0
 	}
 	unreachableAddr := h.fabric.Peer(node).Addr()
-	if kind == lease.NoWayBack {
+	if kind == lease.NoWayBack { // it is the node that cannot reach this one
 		unreachableAddr = h.fabric.Addr()
 	}
 	const defaultPort = "7737"

@@ -8,8 +8,9 @@ import (
 	"systole/crm/service/previous"
 )
 
-// keepPreviousMarks supports a rolling upgrade. A peer with the previous release recognizes an up-to-date node by marks
-// in that node's replicated state. This loop writes those marks whenever they are missing, until ctx is done.
+// keepPreviousMarks supports a rolling upgrade. The previous release (1.4.0) expects certain attributes, the "marks",
+// in each node's replicated state. It takes a node without them for a much older release, and would then divide the
+// resources by other rules. This loop writes this node's marks whenever they are missing, until ctx is done.
 func (n *Node) keepPreviousMarks(ctx context.Context) {
 	for ctx.Err() == nil {
 		snapshot := n.store.Snapshot()
@@ -22,7 +23,7 @@ func (n *Node) keepPreviousMarks(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-snapshot.Next:
+		case <-snapshot.Next: // the replicated state has changed
 		}
 	}
 }

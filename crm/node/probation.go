@@ -71,23 +71,25 @@ func (p *probation) set(node string, attempt joinAttempt) {
 func (h *host) refuseUnfitThirdNode(ctx context.Context, entrant cluster.Entrant) error {
 	servers := store.Principals(h.store.Servers())
 	isMember := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == entrant.Name })
+	// wantedVoters is the configured number of voters. If it is only two, the new node will get no vote.
 	becomesThirdVoter := !isMember && len(servers) == pairSize && h.voters.wantedVoters > pairSize
 	if !becomesThirdVoter {
 		return nil
 	}
-	peer := servers[0]
+	peer := servers[0] // the other machine of the pair
 	if peer.Node == h.name {
 		peer = servers[1]
 	}
 	previous := h.probation.get(entrant.Name)
 	knownBlocker := "" // a reason to refuse that needs no check
 	switch {
-	case !peer.Voter:
+	case !peer.Voter: // it has left or was lost, so this machine is the only voter
 		knownBlocker = absentPeer(peer.Node)
-	case time.Now().Before(previous.retryAt):
+	case time.Now().Before(previous.retryAt): // the node was evicted, and its pause is not over
 		knownBlocker = lostOnProbation
 	}
-	// vet is called even with a known blocker, because it also shows the blocker in the status of both machines.
+	// vet tests the new node's network and disk. It is called even with a known blocker, because it also shows the
+	// blocker in the status of both machines.
 	if blocker := h.joinChecker.vet(ctx, entrant, peer.Node, knownBlocker); blocker != "" {
 		return &api.Error{Code: api.CodeTemporary, Message: blocker}
 	}
@@ -121,8 +123,11 @@ func (h *host) trackProgress(node string, appliedIndex uint64) time.Time {
 	attempt := h.probation.get(node)
 	term := h.store.DC().Term
 	replication := h.store.Replication(term, node)
-	isNewTerm := attempt.watchedInTerm != term
-	loadsSnapshot := replication.LogOwedSince > h.clock() // that time is in the future while the node loads a snapshot
+	isNewTerm := attempt.watchedInTerm != term // the first measurement of this DC, which starts the clock
+	// LogOwedSince is the time from which the node's answer to log entries counts as outstanding. The store moves it
+	// into the future to give the node time to load a snapshot, during which the applied index stands still.
+	loadsSnapshot := replication.LogOwedSince > h.clock()
+	// A node that has the whole log and still gets no vote has another fault, so further entries are no progress.
 	catchesUp := !replication.HasWholeLog && appliedIndex > attempt.appliedIndex
 	if isNewTerm || loadsSnapshot || catchesUp {
 		attempt.watchedInTerm = term
@@ -133,17 +138,21 @@ func (h *host) trackProgress(node string, appliedIndex uint64) time.Time {
 	return attempt.lastProgress
 }
 
-// mayEvict reports whether a node is new, and is known to run nothing.
+// mayEvict reports whether a node is new, and is known to run nothing. An old member that has only lost its vote must
+// stay, and so must a node with resources, because the cluster forgets what a removed node runs.
 func (h *host) mayEvict(node string) bool {
 	c := h.cib()
 	record := command.RecordOf(c, node)
 	neverJoined := record.Incarnation == 0 // no run of its daemon is on record
 	isNew := neverJoined || h.probation.get(node).admittedHere
-	runsNothing := record.Silent() || command.IsWitness(nodeElement(c, node))
+	// Silent means that the node was never online, has left, or is proven to have stopped.
+	provenIdle := record.Silent()
+	runsNothing := provenIdle || command.IsWitness(nodeElement(c, node)) // a witness only votes
 	return isNew && runsNothing
 }
 
-// evict undoes Admit. The node keeps its certificate, and asks again.
+// evict takes a new node out of the cluster again. The node keeps its certificate, and will ask to join again. It is
+// refused until its backoff is over.
 func (h *host) evict(ctx context.Context, server store.Server) {
 	node := server.Node
 	backoff := min(max(firstBackoff, 2*h.probation.get(node).backoff), maxBackoff)
@@ -159,7 +168,7 @@ func (h *host) evict(ctx context.Context, server store.Server) {
 		return
 	}
 	h.probation.set(node, joinAttempt{backoff: backoff, retryAt: time.Now().Add(backoff)})
-	h.joinChecker.note(node, lostOnProbation)
+	h.joinChecker.note(node, lostOnProbation) // shows the reason in the status
 	h.log.Warn("a new node is not working and was taken out of the cluster again",
 		"node", node, "again", backoff.String())
 }

@@ -31,7 +31,11 @@ import (
 //     facts, and crm/view/health evaluates them.
 //   - Local problems, such as a full disk, are seen only by this node.
 //
-// The DC is the node that is elected to coordinate the cluster. A pair is a two-node cluster.
+// A problem is "found" whenever an evaluation shows it. It is "announced" once a node has passed it to the alerts and
+// to the cluster's history of events. The forecast is a prediction of whether a failover would work now.
+//
+// The DC is the node that is elected to coordinate the cluster. A pair is a two-node cluster, and an auxiliary is a
+// further node without a vote beside it. The ride-out is the grace period for which a loss of contact is tolerated.
 
 // startupGrace is how long a new daemon may be without a majority before that is a problem: the others may be booting.
 const startupGrace = 30 * time.Second
@@ -43,7 +47,7 @@ type problemMonitor struct {
 	timing  lease.Timing
 	store   diskReport
 	cib     func() *cib.CIB
-	mode    func() pair.Mode
+	mode    func() pair.Mode // what the rules for a pair demand now
 
 	overview  *overview                // the parts that the status reads
 	history   *history                 // the events, which include the problems that any node has announced
@@ -59,7 +63,7 @@ type problemMonitor struct {
 	silent    []string            // the voters that did not answer when they were last asked; nil with a DC
 	serving   map[string][]string // by node, the resources that it says it runs; nil with a DC (serving.go)
 	skew      clockSkew           // how far this machine's clock is from those of the others
-	hadQuorum bool                // at any time in this run of the daemon
+	hadQuorum bool                // this node has had quorum at some time since the daemon started
 }
 
 // Problems implements apiserver.Backend.
@@ -71,8 +75,10 @@ func (m *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error
 // forecastAndProblems evaluates the current state afresh. The forecast does not yet take the problems into account.
 func (m *problemMonitor) forecastAndProblems(ctx context.Context) (forecast.Forecast, []problem.Problem) {
 	m.noteServing(ctx)
-	const maxForecastAge = 0 // a user is asking, so an outdated forecast will not do
-	cluster := m.findProblems(m.overview.local.shownCIB(m.overview.gateway.awaitOwnWrites(ctx)), maxForecastAge)
+	const maxForecastAge = 0                           // a user is asking, so an outdated forecast will not do
+	snapshot := m.overview.gateway.awaitOwnWrites(ctx) // it includes the changes that the user has just made
+	shownCIB := m.overview.local.shownCIB(snapshot)    // without quorum, corrected by what this node knows itself
+	cluster := m.findProblems(shownCIB, maxForecastAge)
 	found := slices.Concat(cluster.found, m.localProblems(), m.tooSlow(), m.offSinceClusterRestart(ctx))
 	return cluster.forecast, m.withAnnounced(found)
 }
@@ -127,7 +133,8 @@ func (m *problemMonitor) findProblems(c *cib.CIB, maxForecastAge time.Duration) 
 		}
 	}()
 	facts := m.collectFacts(c)
-	if facts.PairWithoutDC == nil { // otherwise nobody updates the CIB, and a forecast would be wrong
+	// Nobody updates the CIB of an auxiliary whose pair has no DC, so a forecast from it would be wrong.
+	if cibIsKeptUpToDate := facts.PairWithoutDC == nil; cibIsKeptUpToDate {
 		result.forecast, result.outdated = m.forecaster.get(m.forecastFacts(facts.Status, facts.Pair), maxForecastAge)
 	}
 	facts.Forecast = result.forecast
@@ -156,11 +163,11 @@ func (m *problemMonitor) collectFacts(c *cib.CIB) health.Facts {
 	facts.Serving = m.serving
 	m.mu.Unlock()
 	facts.RidingOut = m.overview.permit.RidesOut()
-	facts.Answering = m.overview.liveness.answering()
+	facts.Answering = m.overview.liveness.answering() // the lost nodes whose daemons still respond
 	facts.Past = m.history.events.Past(facts.Now)
 	if mode := m.mode(); mode.Paired {
 		facts.Pair = &mode.Report
-		facts.Scope = mode.Scope
+		facts.Scope = mode.Scope // what this machine may run while it has lost its peer; otherwise nil
 	}
 	facts.Status = status.Unpack(c.Root(), facts.Now)
 	facts.Auxiliaries = m.overview.local.auxiliaries()
@@ -171,8 +178,8 @@ func (m *problemMonitor) collectFacts(c *cib.CIB) health.Facts {
 // localProblems returns the problems that only this node sees.
 func (m *problemMonitor) localProblems() []problem.Problem {
 	problems := slices.Concat(
-		m.overview.cfg.Problems(),
-		m.notifier.Undelivered(),
+		m.overview.cfg.Problems(), // those that the daemon sees outside this package, such as broken links
+		m.notifier.Undelivered(),  // alerts that could not be sent
 		m.stayedOff(),
 		m.addressLost(),
 		m.wrongClock(),
@@ -181,6 +188,7 @@ func (m *problemMonitor) localProblems() []problem.Problem {
 			m.overview.discardedConfigWarnings()...),
 	)
 	if mode := m.mode(); mode.Paired {
+		// A tie-breaker is a third host, which shows a machine whether it is itself the one that is cut off.
 		problems = append(problems, m.machineWarning(forecast.TieBreakerSubject,
 			"Node "+m.name+" has no usable tie-breaker", mode.Report.Warnings()...)...)
 	}
@@ -270,11 +278,11 @@ func (m *problemMonitor) machineWarning(subject, summary string, sentences ...st
 // them as online until their grace period (the ride-out) has ended.
 func (m *problemMonitor) offSinceClusterRestart(ctx context.Context) (problems []problem.Problem) {
 	hasJustStarted := time.Since(m.started) <= startupGrace
-	isInWorkingCluster := m.overview.local.hasQuorum() && !m.store.DC().Apart
+	isInWorkingCluster := m.overview.local.hasQuorum() && !m.store.DC().Apart // Apart: it has lost its only peer
 	if !hasJustStarted || !isInWorkingCluster {
 		return nil
 	}
-	unheard := m.overview.local.unheard()
+	unheard := m.overview.local.unheard() // a test of whether gossip and the network links have no sign of a node
 	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(m.cib(), s.Node).Online }
 	for _, node := range m.whoIsSilent(ctx, mayBeOff) {
 		problems = append(problems, problem.Problem{

@@ -10,7 +10,11 @@ import (
 )
 
 // This file delays the all-clear after an outage. A service that the cluster has started again counts as down until its
-// virtual IP has answered a check, which connects to it as a client would.
+// virtual IP has answered a check, which connects to it as a client would. For example:
+//
+//	 0 s  the web server fails, and the outage is announced
+//	 3 s  the cluster has started it again, and finds no problem any more; but the server is still loading
+//	12 s  the check gets an answer, and only now is the all-clear sent
 
 // servingTimeout bounds that wait. An address that has not answered by then is a problem of its own.
 const servingTimeout = 40 * time.Second
@@ -24,7 +28,7 @@ func (m *problemMonitor) notYetServing(
 	ctx context.Context, lastDown lastOutages, found []problem.Problem,
 ) (outages []problem.Problem) {
 	m.mu.Lock()
-	allClearIsOwed := m.book.AwaitsRepair()
+	allClearIsOwed := m.book.AwaitsRepair() // this node has announced an outage, and not yet its end
 	m.mu.Unlock()
 	checkServices := m.overview.cfg.Assess
 	if !allClearIsOwed || checkServices == nil {
@@ -34,7 +38,8 @@ func (m *problemMonitor) notYetServing(
 	if len(restarted) == 0 {
 		return nil
 	}
-	// Only the checks' results (the conditions) are needed, so the forecast to be completed is empty.
+	// checkServices normally adds its results, the Conditions, to a forecast of whether a failover would work. Only
+	// those results are needed here, so it gets an empty forecast and no problems.
 	for _, checked := range checkServices(ctx, forecast.Forecast{}, nil).Conditions {
 		_, wasRestarted := restarted[checked.Service]
 		serving := checked.Serving.Status
@@ -55,7 +60,7 @@ func (o lastOutages) update(now time.Time, found []problem.Problem) (restarted l
 	maps.DeleteFunc(o, func(_ string, downAt time.Time) bool { return now.Sub(downAt) > servingTimeout })
 	restarted = maps.Clone(o)
 	for _, p := range found {
-		if p.Severity != problem.Critical {
+		if isOutage := p.Severity == problem.Critical; !isOutage {
 			continue
 		}
 		for _, service := range p.Services {

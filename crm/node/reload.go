@@ -30,7 +30,8 @@ func (b backend) Resource(ctx context.Context, request api.ResourceRequest) (api
 	}
 	thisNode := b.intake.name
 	target := api.ResourceOnNode{Resource: request.Resource, Node: cmp.Or(request.Node, thisNode)}
-	if err := b.intake.reloadOn(ctx, b.fences.peers, target); err != nil { // that client is the one for slow requests
+	slowRequests := b.fences.peers // a reload may take minutes, so it shares the HTTP client that fencing uses
+	if err := b.intake.reloadOn(ctx, slowRequests, target); err != nil {
 		return api.ResourceReply{}, err
 	}
 	return api.ResourceReply{Done: []api.ResourceOnNode{target}}, nil

@@ -25,13 +25,19 @@ const proofWait = 10 * time.Second
 // Silence implements cluster.Host. It returns when a node is known to run nothing. An online node is shut down first.
 // An offline node may only be cut off, so Silence waits until it is fenced or has surely stopped. Until release is
 // called, the node gets no lease (no permission to run resources), so nothing can start there again.
+//
+// Each round of the loop reads the node's state afresh. The node usually takes one of two ways through the cases:
+//
+//	online   its vote is taken, and it is asked to shut down; it stops its resources; it runs nothing
+//	offline  the wait for proof begins; it is fenced or times out, and so runs nothing; or else the wait is in vain
 func (h *host) Silence(ctx context.Context, name string) (release func(), err error) {
 	shutdownRequested := false
-	var offlineSince time.Time
+	var offlineSince time.Time // when this loop first found the node offline; zero until then
 	for {
 		snapshot, leadership := h.store.Snapshot(), h.store.DC()
 		record := command.RecordOf(snapshot.CIB, name)
-		runsNothing, isOnline := record.Silent(), h.responds(record)
+		runsNothing := record.Silent() // it was never online, has left, or is proven to have stopped
+		isOnline := h.responds(record)
 		// In a two-node cluster, the peer gives up its vote when it shuts down. That causes a short election.
 		isExpectedElection := !leadership.Active && shutdownRequested && h.mode().Paired
 		isDC := leadership.Active && !leadership.Apart // Apart: it has lost its peer, and leads only itself
@@ -44,13 +50,13 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 			if release, ok := h.withholdLeaseIfIdle(name); ok {
 				return release, nil
 			}
-			continue
+			continue // it has just come back
 		case isOnline && !shutdownRequested:
 			if err := refuseUnmanaged(snapshot.CIB, name); err != nil {
 				return nil, err
 			}
-			allowVote, err := h.voters.retire(ctx, name)
-			defer allowVote() // not before Silence returns; this case runs only once
+			allowVote, err := h.voters.withholdVote(ctx, name)
+			defer allowVote() // the node must not vote until Silence returns; this case runs only once
 			if err != nil {
 				return nil, err
 			}
@@ -60,15 +66,15 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 			shutdownRequested = true
 		case isOnline: // it is stopping its resources
 			offlineSince = time.Time{}
-		case offlineSince.IsZero():
+		case offlineSince.IsZero(): // it is newly offline, so the wait for proof begins
 			offlineSince = time.Now()
 		case time.Since(offlineSince) >= proofWait+timeUntilProof(snapshot.CIB, name):
 			return nil, h.refuseWithoutProof(name)
 		}
 
 		select {
-		case <-snapshot.Next:
-		case <-time.After(voterInterval):
+		case <-snapshot.Next: // the replicated state has changed
+		case <-time.After(voterInterval): // only time may have passed
 		case <-ctx.Done():
 			message := fmt.Sprintf("node %s has not stopped everything yet: %v; try again", name, context.Cause(ctx))
 			return nil, &api.Error{Code: api.CodeTemporary, Message: message}
@@ -124,11 +130,14 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 func timeUntilProof(c *cib.CIB, name string) time.Duration {
 	promise := command.RecordOf(c, name).Promise // what the node does when it loses its lease, and how quickly
 	gracePeriod := promise.RideOut.Span
+	// With fencing, the proof comes from a device. Without it, waiting proves the stop only if the node has promised
+	// to stop everything when its lease ends.
 	timeoutIsProof := !optionsOf(c).Fencing() && promise.Policy.StopsAll()
 	if !timeoutIsProof {
 		return gracePeriod
 	}
-	// The node may have a longer lease for a restart of its daemon, and needs GiveUp to stop its resources. Stretch
-	// allows for clocks that run at different speeds.
+	// Three times pass one after the other: the longer lease for a restart of its daemon, if the node has one
+	// (Restart), the grace period, and the time that the stops may take (GiveUp). Stretch adds a margin for clocks that
+	// run at different speeds.
 	return lease.Stretch(promise.Restart+gracePeriod) + promise.GiveUp
 }

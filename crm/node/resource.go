@@ -30,17 +30,20 @@ const resourceClient = "crm_resource"
 // Resource writes one log entry for each node and primitive that the request concerns. If the CIB refuses one as
 // unsafe, Resource goes on with the others, and returns that refusal at the end.
 func (d *documents) Resource(ctx context.Context, request api.ResourceRequest) (reply api.ResourceReply, err error) {
-	if hasLostPeer := d.mode().Scope != nil; hasLostPeer && request.Node == "" {
-		request.Node = d.name // the other machine of this two-node cluster cannot be probed
+	hasLostPeer := d.mode().Scope != nil // only a machine of a two-node cluster that works alone has a scope
+	if isForAllNodes := request.Node == ""; hasLostPeer && isForAllNodes {
+		request.Node = d.name // the other machine cannot be probed
 	}
 	if !slices.Contains(command.NodeNames(d.cib()), d.name) { // the daemon has just started, and its CIB is still empty
-		if _, err := d.upToDate(ctx); err != nil {
+		if _, err := d.upToDate(ctx); err != nil { // waits for the current CIB
 			return reply, err
 		}
 	}
 	c := d.cib()
 	nodes, primitives := d.targetsOf(c, request)
 	if request.Verb != api.ResourceFail {
+		// A cleanup takes many log entries, but users should see one event for it. summary is never committed: it only
+		// tells recordCleanup who has asked for what.
 		summary := d.gateway.userEntry(ctx, command.KindTold, resourceClient)
 		summary.Cleanup = &command.Cleanup{Node: request.Node, FailedOnly: request.Verb == api.ResourceCleanup}
 		defer func() { d.recordCleanup(ctx, summary, reply.Done) }()
@@ -91,8 +94,9 @@ func (d *documents) changeHistory(
 		return proposed.Reply, err
 	}
 
-	// The history may be the only record of a live migration, which may have started the resource on another node. So
-	// first have that node probed. If the CIB refuses that, the history stays, which is safe too.
+	// The history may be the only record of a live migration, which may have started the resource on another node even
+	// if it has failed. Doubtful returns a cleanup for each such node, which makes the cluster probe it there.
+	// Those go first. If the CIB refuses one, the history stays, which is safe too.
 	entry := d.gateway.userEntry(ctx, command.KindCleanup, resourceClient)
 	for _, otherEnd := range command.Doubtful(d.cib(), target.Node, target.Resource) {
 		entry.Cleanup = &otherEnd

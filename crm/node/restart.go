@@ -17,7 +17,11 @@ import (
 // A node may run resources only while it has a lease. The DC (the node that is elected to coordinate the cluster)
 // renews the lease in answer to each heartbeat ("beat"), and the lease is far shorter than a restart. So the node first
 // asks for a restart grant: one lease that is long enough to cover the restart. The DC gives a grant to only one node
-// at a time, and only if the other nodes have quorum. The new daemon gives the grant back.
+// at a time, and only if the other nodes have quorum. The new daemon gives the grant back:
+//
+//	old daemon  its beats ask for a lease of the length "pause"; it gets that lease, saves it, and exits
+//	no daemon   the resources run on, and the DC waits, because the lease is still valid
+//	new daemon  takes the saved lease over, and exchanges it for a usual, short one with its first beat
 
 // grantWait is how long a node waits for its grant. All nodes may ask at once, and then get theirs one after the other.
 const grantWait = 10 * time.Minute
@@ -31,7 +35,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
 	defer cancel()
-	executorIsIdle := func() bool { return d.exec.Occupation() == "" }
+	executorIsIdle := func() bool { return d.exec.Occupation() == "" } // no operation runs that a restart would disrupt
 	for {
 		if !wake.Until(ctx, d.timing.Beat, executorIsIdle) {
 			return fmt.Errorf("systoled cannot restart now (%w): %s", context.Cause(ctx), d.RestartBlocker())
@@ -39,10 +43,11 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 		if err := d.obtainGrant(ctx, pause); err != nil {
 			return err
 		}
-		if d.exec.Retire() { // from now on, the executor refuses orders
+		// Retire makes the executor refuse all further orders. It fails if an operation has begun meanwhile.
+		if retired := d.exec.Retire(); retired {
 			return nil
 		}
-		d.Stay() // an operation has begun meanwhile, so begin again
+		d.Stay() // give the grant back, and wait for that operation
 	}
 }
 
@@ -59,30 +64,35 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 		return nil
 	}
 	longEnough := pause - pause/8 // a part of the lease has already passed when the grant arrives
-	lastAsked := time.Now()
+	lastSeenAsFollower := time.Now()
 	for d.permit.Remaining() <= longEnough {
-		// If the two machines of a two-node cluster are out of contact, nobody can give a grant. Pause then prepares
-		// the restart without one, and returns true.
-		if d.pairVote.Pause(pause) || d.store.OnlyVoter() || d.hasNothingToLose() {
+		// If the two machines of a two-node cluster are out of contact, each is its own DC. Pause then gives this node
+		// the long lease itself. In any other state it does nothing.
+		grantedItself := d.pairVote.Pause(pause)
+		if grantedItself || d.store.OnlyVoter() || d.hasNothingToLose() {
 			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
 			return nil
 		}
 		switch { // the first match wins
 		case d.isOneOfTwoPlainVoters():
+			// No grant will come, because the other voter has no quorum alone. A node without a lease does not fail,
+			// but waits until one of the exceptions above applies.
 			if dcAnswers := d.permit.Remaining() > 0; dcAnswers {
 				d.Stay()
 				return errRestartLosesQuorum
 			}
 		case d.store.DC().Active:
-			// The DC cannot give itself a grant, so it must hand its role over. It goes last, and withdraws its own
-			// request, which would keep the others waiting.
-			d.requestGrant(0)
-			formerDCHadTimeToAsk := time.Since(lastAsked) > 2*d.timing.Beat // it may have handed over to restart
+			// This node is the DC, which cannot give itself a grant, so it must hand its role over. It lets all other
+			// nodes restart first, and withdraws its own request, which would keep them waiting.
+			d.withdrawGrantRequest()
+			// This node may have just got the role from a DC that wants to restart too. Wait for that node's request,
+			// or the two would pass the role back and forth.
+			formerDCHadTimeToAsk := time.Since(lastSeenAsFollower) > 2*d.timing.Beat
 			if formerDCHadTimeToAsk && !d.anotherNodeRestarts() {
 				d.handOver(ctx)
 			}
 		default:
-			lastAsked = time.Now()
+			lastSeenAsFollower = time.Now()
 			d.requestGrant(pause)
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
@@ -95,18 +105,21 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 	return nil
 }
 
-// requestGrant sets the length of the grant that the beats ask for. 0 withdraws the request.
+// requestGrant sets the length of the grant that the beats ask for. A change is sent at once.
 func (d *departure) requestGrant(pause time.Duration) {
 	if previous := d.restartPause.Swap(int64(pause)); previous != int64(pause) {
 		wake.Nudge(d.beatNow)
 	}
 }
 
+// withdrawGrantRequest makes the beats ask for a usual lease again.
+func (d *departure) withdrawGrantRequest() { d.requestGrant(0) }
+
 // Stay cancels a restart. It withdraws the request for a grant, and gives back a grant that this node has.
 func (d *departure) Stay() {
-	d.requestGrant(0)
-	d.pairVote.Stay()
-	d.exec.Stay()
+	d.withdrawGrantRequest()
+	d.pairVote.Stay() // undoes Pause
+	d.exec.Stay()     // undoes Retire
 }
 
 // isOneOfTwoPlainVoters reports whether the cluster has two voters, this node among them, but the two-node rules are
@@ -132,17 +145,20 @@ func (d *departure) anotherNodeRestarts() bool {
 // hasNothingToLose reports whether a restart needs no grant: the lease ended long ago, and nothing is left to stop.
 func (d *departure) hasNothingToLose() bool {
 	if d.permit.Deferring() && len(d.exec.Active()) > 0 {
-		// The daemon has put off the stops of these resources. Without it, its helper process would stop them.
+		// The lease has ended, but the daemon has put off the stops until it hears a DC again. If the daemon ended now,
+		// the helper process that stands in for a dead daemon would stop these resources.
 		return false
 	}
-	gracePeriodEnd := d.permit.End() + d.permit.RideOut()
+	gracePeriodEnd := d.permit.End() + d.permit.RideOut() // the stops are due only then
 	leaseEndedLongAgo := d.clock() >= gracePeriodEnd+d.timing.DetectWithin
 	hadTimeForFirstLease := time.Since(d.started) >= d.timing.DetectWithin
 	if !leaseEndedLongAgo || !hadTimeForFirstLease {
 		return false
 	}
-	policyKeepsResources := !d.permit.Policy().StopsAll()
-	return len(d.exec.Unspared()) == 0 || policyKeepsResources
+	policyKeepsResources := !d.permit.Policy().StopsAll() // no-quorum-policy, for example "ignore" or "freeze"
+	// Unspared lists the active resources, except those that may run on without a lease.
+	needingLease := d.exec.Unspared()
+	return len(needingLease) == 0 || policyKeepsResources
 }
 
 // RestartBlocker says what a restart is waiting for, as far as this node knows.
@@ -188,12 +204,13 @@ func (h *heartbeater) returnRestartGrant(ctx context.Context) {
 	// slow, so wait for that while the lease is still long.
 	h.flushGuard(ctx)
 
-	// Making a beat shortens the lease. Discard that beat, and wait until the guard has the short lease too.
+	// The node shortens its own lease, and the guard's timer, whenever it makes a beat. So make one without sending it,
+	// and wait until the kernel has the short timer. Only then may the DC get a beat.
 	h.update(func() { h.nextBeat() })
 	h.flushGuard(ctx)
 
 	h.update(func() {
-		h.keepsRestartGrant = false
+		h.keepsRestartGrant = false // while it is true, beat sends nothing
 		h.beat()
 	})
 }

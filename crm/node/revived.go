@@ -28,8 +28,8 @@ type manualStarts struct {
 	cib    func() *cib.CIB           // this node's copy of the replicated configuration and status
 	record func() command.NodeRecord // this node's attributes and operation history in that copy
 
-	gateway *gateway
-	config  *configCache
+	gateway *gateway     // writes to the replicated log
+	config  *configCache // answers questions about the configured resources
 	exec    *executor.Executor
 	lookup  func(resources.AgentID) (resources.Agent, error)
 }
@@ -65,7 +65,7 @@ func (m manualStarts) run(ctx context.Context) {
 func (m manualStarts) probesAwaitingRetry(c *cib.CIB) (probes []resources.Op) {
 	candidates := m.probesOfFailedUnits(c)
 	if len(candidates) == 0 {
-		return nil // spare the cost of Unpack
+		return nil // avoid evaluating the whole CIB below, which is slow
 	}
 	state := status.Unpack(c.Root(), time.Now())
 	for _, probe := range candidates {
@@ -88,7 +88,7 @@ func (m manualStarts) probesOfFailedUnits(c *cib.CIB) map[string]resources.Op {
 	probes := map[string]resources.Op{}
 	record := command.RecordOf(c, m.name)
 	for name := range record.Attributes() {
-		attribute, _ := model.ParseFailureAttr(name)
+		attribute, _ := model.ParseFailureAttr(name) // a fail count has a name such as "fail-count-web#start_0"
 		isFailCount, instance := attribute.Count, attribute.Resource
 		if !isFailCount || !record.History(instance).Last().Stopped() {
 			continue
@@ -117,6 +117,8 @@ func (m manualStarts) clearFailuresIfRunning(ctx context.Context, cibBefore *cib
 	}
 
 	unit := probe.Instance
+	// The cluster's own retry may have started the unit during the probe. The failures must then stay on record,
+	// because their number decides the next pause.
 	startedByCluster := slices.ContainsFunc(m.exec.Active(), func(a *executor.Active) bool { return a.ID == unit })
 	historyChanged := m.record().History(unit).Last() != command.RecordOf(cibBefore, m.name).History(unit).Last()
 	if startedByCluster || historyChanged {

@@ -8,7 +8,10 @@ import (
 )
 
 // This file has what fencing through a shared disk (SBD) must know of the cluster: the disks, and the nodes' boots.
-// A node marks its disks in each boot, to show that it will obey a message there (agents/fence/sbd/DESIGN.md).
+// To fence a node, another one writes a message to the disk, and the node resets itself when it reads that. In each
+// boot, a node marks its disks to show that it will obey (agents/fence/sbd/DESIGN.md).
+//
+// An incarnation is the number of one run of the daemon. Its higher bits number the machine's boot.
 
 // Boot returns the number of this machine's boot.
 func (n *Node) Boot() uint64 { return controller.Boot(n.incarnation) }

@@ -41,14 +41,17 @@ func (v localView) serving() (ids []string) {
 // takeServing answers POST /rpc/serving.
 func (v localView) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, v.serving() }
 
-// noteServing updates m.serving. That is nil, and nobody is asked, while the replicated status is up to date.
+// noteServing asks the nodes about which the replicated status is outdated, and stores their answers in m.serving.
+// While the status is up to date, it asks nobody, and stores nil.
 func (m *problemMonitor) noteServing(ctx context.Context) {
 	var nodes []string
-	hasLostPeer := m.store.DC().Apart
-	if hasLostPeer || m.overview.local.pairWithoutDC() != nil { // the second is the view from an auxiliary
+	hasLostPeer := m.store.DC().Apart // this node is one of the pair, and coordinates only itself
+	// pairWithoutDC is the same situation as seen from an auxiliary: the pair extends its lease, but has no DC.
+	if hasLostPeer || m.overview.local.pairWithoutDC() != nil {
 		nodes = slices.Clone(m.overview.local.auxiliaries())
 	}
-	if mode := m.mode(); mode.Waits && m.overview.liveness.answered(mode.Report.Peer) { // lost, but still running
+	// The peer is worth asking if this machine waits for it as lost, although its daemon has answered the last probe.
+	if mode := m.mode(); mode.Waits && m.overview.liveness.answered(mode.Report.Peer) {
 		nodes = append(nodes, mode.Report.Peer)
 	}
 	var serving map[string][]string

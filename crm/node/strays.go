@@ -52,7 +52,7 @@ func (s strays) run(ctx context.Context) {
 			}
 		}
 		foundBefore = foundNow
-		if len(foundNow) == 0 {
+		if len(foundNow) == 0 { // no second round is due, so sleep until a history may have been deleted
 			select {
 			case <-cibChanged:
 			case <-ctx.Done():
@@ -69,7 +69,8 @@ func (s strays) run(ctx context.Context) {
 // monitors notice a resource that counts as stopped, but was started by hand.
 func (s strays) needsProbe(stray *executor.Active) bool {
 	isRunning := stray.Role == executor.RoleStarted || stray.Role == executor.RolePromoted
-	resultIsComing := stray.InFlight != ""
+	resultIsComing := stray.InFlight != "" // an operation of the resource is under way
+	// A node that is not online yet needs no such probe: the cluster probes all its resources when it joins.
 	return isRunning && !resultIsComing && s.record().Online
 }
 

@@ -37,30 +37,35 @@ func (u *unmanaged) runsOnlyUnmanaged(active []*executor.Active) bool {
 			continue
 		}
 		if u.config.isManaged(c, resource.ID) {
-			return u.config.inMaintenance(c, u.name) // on a node in maintenance, all resources count as unmanaged
+			// One managed resource makes the answer no, unless this node is in maintenance: then none is managed.
+			return u.config.inMaintenance(c, u.name)
 		}
 		runsAny = true
 	}
 	return runsAny
 }
 
-// stoppedByLease reports whether a result must be marked as that of an unmanaged resource that the end of the lease has
-// stopped. It keeps state, so call it for every result, in order.
-func (u *unmanaged) stoppedByLease(instance string, report executor.Report) bool {
+// trackLeaseStop updates stoppedAtLeaseEnd, so call it for every result, in order. It returns true if the result must
+// be marked in the CIB as "stopped by lease". Two results of an unmanaged resource get that mark:
+//
+//  1. The stop at the end of the lease.
+//  2. The first probe after the node's return, if it finds the resource still stopped. The cluster deletes the
+//     operation history of a lost node, so the first mark may be gone by then.
+func (u *unmanaged) trackLeaseStop(instance string, report executor.Report) (mustMark bool) {
 	byLease := false
 	switch {
 	case report.Op.Action == resources.ActionStop && report.Cause == leaseholder.LeaseEnded:
 		u.stoppedAtLeaseEnd[instance] = true
 		byLease = true
-	case report.Op.IsProbe() || report.Op.Action.MayActivate():
-		// The cluster deletes the history of a lost node, and with it the mark. So mark the probe after its return too.
+	case report.Op.IsProbe() || report.Op.Action.MayActivate(): // a probe or a start ends the tracking
 		byLease = u.stoppedAtLeaseEnd[instance] && report.Result.Code == resources.NotRunning
 		delete(u.stoppedAtLeaseEnd, instance)
 	}
 	return byLease && !u.config.isManaged(u.cib(), instance)
 }
 
-// warnings names, for each node, the unmanaged resources that have that mark, and that nobody has started since.
+// warnings names, for each node, the unmanaged resources that are marked as "stopped by lease", and that nobody has
+// started since.
 func (u *unmanaged) warnings() (warnings []string) {
 	c := u.cib()
 	for node := range command.Records(c) {

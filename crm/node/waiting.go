@@ -17,16 +17,19 @@ import (
 
 // waitsAlone reports whether the machine neither hears its peer nor manages any resources, as after a boot alone.
 func waitsAlone(mode pair.Mode) bool {
-	return mode.Waits && mode.Scope == nil && mode.Report.Facts.PeerMissing()
+	managesNothing := mode.Scope == nil
+	// PeerMissing is true once the peer has had its time to boot, and is still absent.
+	return mode.Waits && managesNothing && mode.Report.Facts.PeerMissing()
 }
 
 // proposeApart applies a change to the private copy if the machine may make it by itself, and refuses any other.
 func (d *documents) proposeApart(ctx context.Context, entry command.Entry, mode pair.Mode) (api.ProposeReply, error) {
-	adapted, _, err := command.Live(d.cib(), entry, d.gateway.members()) // as for any change to a running cluster
+	// As with any change, Live keeps the entry from overwriting the status or deleting a member of the cluster.
+	adapted, _, err := command.Live(d.cib(), entry, d.gateway.members())
 	if err != nil {
 		return api.ProposeReply{}, refusedApart(pair.ErrNeedsPeer, mode)
 	}
-	result, err := d.amend(ctx, adapted)
+	result, err := d.amend(ctx, adapted) // fails unless the change stays within the scope
 	if err != nil {
 		return api.ProposeReply{}, refusedApart(err, mode)
 	}
@@ -45,11 +48,13 @@ func refusedApart(reason error, mode pair.Mode) error {
 	if !errors.Is(reason, pair.ErrNeedsPeer) { // that reason would add nothing to the state
 		text = reason.Error() + ". " + text
 	}
-	if mode.Scope != nil {
+	if managesResources := mode.Scope != nil; managesResources {
 		text += fmt.Sprintf(` Meanwhile, "crm resource stop", "start", "restart" and "cleanup" work `+
 			`for the resources on %s.`, mode.Report.Node)
 	}
-	if neededPeer := mode.Needed; mode.Report.Facts.Fencing && neededPeer != "" {
+	neededPeer := mode.Needed // the peer's name if raft cannot commit without it; otherwise ""
+	if usesFencing := mode.Report.Facts.Fencing; usesFencing && neededPeer != "" {
+		// A successful fencing would have ended the wait, so the user may be trying to correct the fence device.
 		text += fmt.Sprintf(` To fence %s with a corrected address or password, run "stonith_admin --reboot %[1]s" `+
 			`with "--option ip=ADDRESS" or "--secret-option password".`, neededPeer)
 	}
@@ -59,7 +64,7 @@ func refusedApart(reason error, mode pair.Mode) error {
 // refuseAttribute returns an error if a transient node attribute must not be changed while the peer is lost.
 func (a *attributes) refuseAttribute(update api.AttrUpdate) error {
 	mode := a.mode()
-	if mode.Scope == nil {
+	if worksAlone := mode.Scope != nil; !worksAlone {
 		return nil
 	}
 	value := "" // for a deletion

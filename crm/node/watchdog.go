@@ -49,12 +49,12 @@ func (w *watchdog) run(ctx context.Context) {
 		snapshot, leadership := w.store.Snapshot(), w.store.DC()
 		committed, err := w.update(ctx, snapshot.CIB, leadership)
 		switch {
-		case err != nil:
+		case err != nil: // try again after a pause
 			if !wake.Sleep(ctx, voterInterval) {
 				return
 			}
 		case committed: // look again at once: a longer extension may now be allowed
-		default:
+		default: // all is correct, so wait until the CIB or the DC changes
 			select {
 			case <-ctx.Done():
 				return
@@ -67,15 +67,17 @@ func (w *watchdog) run(ctx context.Context) {
 
 // update sets the device's extension, and commits one correction of the CIB if any is needed.
 func (w *watchdog) update(ctx context.Context, c *cib.CIB, leadership store.DC) (committed bool, err error) {
-	// The device gets the shorter of the wanted and the recorded extension. So a longer one reaches the CIB first, and
-	// a shorter one the device.
+	// The device must never wait longer than the CIB says, so it gets the shorter of the two extensions. For example:
+	//
+	//	ride-out rises from 5 s to 10 s  the device stays at 5 s until the CIB has 10 s
+	//	ride-out falls from 10 s to 5 s  the device gets 5 s now, and only then does the CIB
 	wanted, recorded := w.wantedExtension(c), command.RecordOf(c, w.name).WatchdogRideOut
 	if err := w.allowExtension(min(wanted, recorded)); err != nil {
 		w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
 		return false, err
 	}
 	entry := w.ownEntry(c, wanted)
-	if entry == nil && leadership.Active {
+	if isDC := leadership.Active; entry == nil && isDC {
 		entry = w.haveWatchdogEntry(c)
 	}
 	if entry == nil {
@@ -98,6 +100,7 @@ func (w *watchdog) commit(ctx context.Context, entry command.Entry) error {
 	return err
 }
 
+// wantedExtension returns the option ride-out, or 0 if there is no watchdog to extend.
 func (w *watchdog) wantedExtension(c *cib.CIB) time.Duration {
 	if w.timeout == 0 {
 		return 0

@@ -149,6 +149,8 @@ func (n *Node) restoreEarlierRun() (pairloop.Marks, error) {
 	if n.cfg.SavedLease != nil {
 		savedLease, sameBoot = n.cfg.SavedLease.Load()
 	}
+	// If this machine was restored from a snapshot, the peer remembers a run that this disk does not. The new run needs
+	// a higher number than that one too.
 	runLostInRestore, err := pairloop.Outlived(n.store)
 	if err != nil {
 		return pairloop.Marks{}, err
@@ -160,8 +162,9 @@ func (n *Node) restoreEarlierRun() (pairloop.Marks, error) {
 	if err != nil {
 		return pairloop.Marks{}, err
 	}
-	// A machine that may fence its peer (is "armed") has promised the DC the policy "ignore". So a saved lease with the
-	// policy "stop" is one that the earlier run has granted itself.
+	// A machine of a pair that has lost its peer grants itself a lease. That is called a held lease. The saved lease
+	// does not say whether it is one, but that can be deduced. A machine that may fence its peer (is "armed") has
+	// promised the DC the policy "ignore" for all leases from the DC. So a lease with the policy "stop" is its own.
 	savedLease.Held = marks.Armed && savedLease.Policy == lease.PolicyStop
 	const runsOnlyUnmanaged = false // not known before the executor has read its state
 	policy := division.EndPolicy(optionsOf(n.cib()), runsOnlyUnmanaged)
@@ -173,6 +176,7 @@ func (n *Node) restoreEarlierRun() (pairloop.Marks, error) {
 func (n *Node) connectGateway() {
 	runsNothing := func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 }
 	checker := newTCPChecker(n.cfg.Fabric, n.incarnation, runsNothing)
+	// The checker watches all requests to other nodes, to notice those that fail or are slow.
 	watched := watchedTransport{transport.RoundTripper(n.cfg.Fabric, transport.ProtoRPC), checker}
 	n.gateway = &gateway{
 		name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib,
@@ -190,17 +194,20 @@ func (n *Node) connectExecutor(shared *sharedParts) {
 		gateway: n.gateway, checks: n.checks, paramCache: shared.paramCache, unmanaged: shared.unmanaged,
 		harmless: n.cfg.harmless, secrets: map[string][]string{},
 	}
-	restartsInThisBoot := n.incarnation & (1<<controller.RestartBits - 1)
+	restartsInThisBoot := n.incarnation & (1<<controller.RestartBits - 1) // the higher bits number the boot
 
 	cfg := n.cfg.executor()
 	cfg.Incarnation = strconv.FormatUint(n.incarnation, 10)
 	cfg.Fresh = restartsInThisBoot == 0
 	cfg.Sink = reporter.report
 	cfg.Lease = n.permit
-	cfg.Spared = n.permit.Spares
-	cfg.Lapses = n.permit.Lapses
+	cfg.Spared = n.permit.Spares // which resources may run on without a lease
+	cfg.Lapses = n.permit.Lapses // how often the lease has ended and come back
+	// Announce warns the target node of a live migration.
 	cfg.Announce = announcer{n.cfg.Fabric, n.gateway.rpc}.announce
+	// Only a running daemon keeps resources harmless, so each new run must report them again.
 	cfg.Vouches = n.cfg.harmless
+	// Shunned reports whether a failed health check keeps a resource off this node.
 	cfg.Shunned = func(resource string) bool {
 		return catalog.IsShunned(n.cib().Root(), resource, n.record().Attribute)
 	}
@@ -223,9 +230,9 @@ func (n *Node) connectDeparture(shared *sharedParts) {
 		voters: voters, pairVote: n.pairLoop, gateway: n.gateway, exec: n.exec, permit: n.permit,
 		heard: shared.heard, beatNow: shared.beatNow, stopDaemon: n.cfg.Stop, showWaiting: n.cfg.Waiting,
 
-		strays:         strays{log: n.log, store: n.store, record: n.record, exec: n.exec},
-		orderedToLeave: make(chan struct{}, 1),
-		orderedUnasked: make(chan struct{}, 1),
+		strays:           strays{log: n.log, store: n.store, record: n.record, exec: n.exec},
+		orderedToLeave:   make(chan struct{}, 1),
+		unrequestedOrder: make(chan struct{}, 1),
 	}
 }
 
@@ -378,6 +385,7 @@ func (n *Node) connectAlerts() {
 	n.alerts.Deliver = n.cfg.Alerts
 	n.alerts.Storage = n.cfg.AlertLedger
 	n.alerts.Known = n.lastKnown
+	// Began reports whether a CIB already records this run of the daemon.
 	n.alerts.Began = func(c *cib.CIB) bool { return command.RecordOf(c, n.name).Incarnation == n.incarnation }
 	n.alerts.DC = func() bool { return n.store.DC().Active }
 	n.alerts.Peers = alertPeers{n.name, n.store.Servers, n.api.fences.peers}
