@@ -245,7 +245,7 @@ var pairMutants = []mutant{
 	{name: "deadline: an isolated machine kills nothing", test: kills,
 		edits: []edit{{"crm/node/leaseholder/rideout.go", " && p.forcing.Load() == 0", ""}}},
 	{name: "deadline: the deputy goes by the timeouts", test: kills,
-		edits: []edit{{"crm/node/leaseholder/force.go", "min(stopTime, a.fixed())", "stopTime"}}},
+		edits: []edit{{"crm/node/leaseholder/force.go", "min(byTimeouts, a.fixed)", "byTimeouts"}}},
 	{name: "deadline: a branch puts off force", test: "crm/node/leaseholder.TestForceFollowsWhatThePeerKnows",
 		edits: []edit{{"crm/node/leaseholder/giveup.go", " && !facts.CopyIsPrivate", ""}}},
 	{name: "hold: an isolated machine takes it", test: holds,

@@ -17,7 +17,7 @@ import (
 // the [Note], and the record of what runs, which belongs to the executor (the part that runs resource agents).
 
 // Note stores one value for the deputy and the next run of the daemon: how long stops may take before the resources
-// are killed (an [allowance]), or [LeaveAlone]. It must be 0 after a reboot, and its methods must never block.
+// are killed (an encoded [allowance]), or [LeaveAlone]. It must be 0 after a reboot, and its methods must never block.
 type Note interface {
 	Load() time.Duration
 	Save(time.Duration)

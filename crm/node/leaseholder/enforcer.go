@@ -52,7 +52,7 @@ type Enforcer struct {
 func NewEnforcer(permit *Permit, exec *executor.Executor) *Enforcer {
 	e := &Enforcer{cfg: permit.cfg, permit: permit, exec: exec}
 	if note := permit.cfg.Note; note != nil {
-		e.bound.allowance.Store(int64(note.Load()))
+		e.bound.encodedAllowance.Store(int64(note.Load()))
 	}
 	return e
 }
@@ -188,7 +188,7 @@ func (e *Enforcer) stopInTime(ctx context.Context, state permitState) error {
 		if stopTime := e.stopTime(e.exec.Active()); stopTime > 0 {
 			stopsDueSince := max(state.policyDue, e.lastDeferred)
 			// The allowance cuts stopTime short if the other nodes count on less than the stop timeouts.
-			e.killAt = stopsDueSince + e.allowance().limit(stopTime)
+			e.killAt = stopsDueSince + e.allowance().killAfter(stopTime)
 		}
 	}
 	if e.killAt == 0 { // nothing is known to run that could do harm

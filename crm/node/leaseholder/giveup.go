@@ -23,7 +23,7 @@ import (
 //	the DC has recorded the promise             32 s      32 s    Covers allows the repeated order
 //
 // The node keeps its promise by killing what has not stopped in time. An [allowance] says when: either after a fixed
-// limit, or a deduction earlier than the stop timeouts allow. A fixed limit comes from takeover-deadline, the option
+// time, or a deduction earlier than the stop timeouts allow. A fixed time comes from takeover-deadline, the option
 // with which the peer in a two-node cluster takes over after a set time.
 
 // Facts is what this node's copy of the CIB says about its bound.
@@ -39,7 +39,7 @@ type Facts struct {
 
 // bound is the promised give-up bound, with the ordered starts that it must cover too.
 type bound struct {
-	allowance atomic.Int64 // an allowance; atomic, so that the stops never wait for mu
+	encodedAllowance atomic.Int64 // see allowance.encode; atomic, so that the stops never wait for mu
 
 	mu       sync.Mutex
 	promised time.Duration
@@ -71,11 +71,11 @@ func (e *Enforcer) GiveUp(readFacts func() Facts) time.Duration {
 	involvesDeadline := earlier.isFixed() || next.isFixed()
 	peerKnows := facts.RecordedByThisRun && !facts.CopyIsPrivate && facts.Recorded == e.bound.promised
 	if involvesDeadline && !peerKnows {
-		next = stricterOf(next, earlier, e.stopTime(running))
+		next = strictest(e.stopTime(running), next, earlier)
 	}
 
-	e.bound.allowance.Store(int64(next))
-	note := time.Duration(next)
+	note := next.encode()
+	e.bound.encodedAllowance.Store(int64(note))
 	if facts.NobodyWaits {
 		note = LeaveAlone // the deputy need not stop anything
 	}
@@ -92,21 +92,27 @@ func (e *Enforcer) promiseFixed(facts Facts) allowance {
 	return fixedAllowance(facts.Fixed / 2)
 }
 
-// promiseTimeouts promises the sum of the stop timeouts. It returns a deduction: by how much the stops must be cut
-// short, because the DC relies on a shorter bound or a timeout was lowered. The caller holds bound.mu.
+// promiseTimeouts promises the sum of the stop timeouts, and returns by how much the stops must be cut short to keep
+// the bound on which the DC relies. The caller holds bound.mu.
+//
+// For example, a resource was started with a stop timeout of 80 s, so its stop would be killed after 70 s (stopTime).
+// Then the timeout is lowered to 16 s, and so is the bound. That leaves 14 s for the stop: a deduction of 56 s.
 func (e *Enforcer) promiseTimeouts(running []*executor.Active, facts Facts) allowance {
 	minimum := e.cfg.Timing.GiveUp
 	ofRunning, withOrdered := e.sumStopTimeouts(running, facts)
-	reliedOn := e.bound.promise(facts.Recorded, minimum+ofRunning, minimum+roundUp(withOrdered))
-	var leastDeduction time.Duration
+	promised := e.bound.promise(facts.Recorded, minimum+ofRunning, minimum+roundUp(withOrdered))
+
+	dcWaits := promised
+	var earlierDeduction time.Duration
 	if facts.RecordedByThisRun {
-		reliedOn = min(reliedOn, facts.Recorded) // the DC may go by either, until the promise is recorded
+		dcWaits = min(promised, facts.Recorded) // the DC may go by either, until the promise is recorded
 	} else {
-		leastDeduction = e.allowance().deduction() // the DC may still rely on what an earlier run has promised
+		earlierDeduction = e.allowance().deduction // the DC may still rely on what an earlier run has promised
 	}
-	available := min(e.loweredStopTime(running, facts), orderlyPart(max(0, reliedOn-minimum)))
-	shortfall := e.stopTime(running) - available // negative if there is more time than the stops may take
-	return allowance(max(leastDeduction, shortfall))
+	timeWithinBound := orderlyPart(max(0, dcWaits-minimum))
+	timeLeftForStops := min(timeWithinBound, e.stopTimeIfLowered(running, facts))
+	shortfall := e.stopTime(running) - timeLeftForStops // negative if there is more time than the stops may take
+	return allowance{deduction: max(earlierDeduction, shortfall)}
 }
 
 // promise switches to the wanted bound if it may, and returns the bound that is promised now. An earlier promise stays
@@ -163,34 +169,6 @@ func (e *Enforcer) sumStopTimeouts(running []*executor.Active, facts Facts) (ofR
 	}
 	return ofRunning, withOrdered
 }
-
-// stopTime returns how long the stops of these resources may take before the kill; 0 if all are harmless. It goes by
-// the timeouts that the executor (which runs the resource agents) has on record, since those need no CIB. It applies
-// even with fencing, because somebody may turn fencing off while this node is cut off.
-func (e *Enforcer) stopTime(running []*executor.Active) time.Duration {
-	return e.stopTimeBy(running, func(active *executor.Active) time.Duration { return active.StopTimeout })
-}
-
-// loweredStopTime is like stopTime, but takes the configured timeout of a resource where that is shorter.
-func (e *Enforcer) loweredStopTime(running []*executor.Active, facts Facts) time.Duration {
-	return e.stopTimeBy(running, func(active *executor.Active) time.Duration {
-		configured := cmp.Or(facts.StopTimeout(active.Op), active.StopTimeout)
-		return min(active.StopTimeout, configured)
-	})
-}
-
-func (e *Enforcer) stopTimeBy(running []*executor.Active, timeout func(*executor.Active) time.Duration) time.Duration {
-	var sum time.Duration
-	for _, active := range running {
-		if !e.cfg.harmless(active.Op.Agent) {
-			sum += timeout(active)
-		}
-	}
-	return orderlyPart(sum)
-}
-
-// orderlyPart returns the part of a bound that orderly stops may use. The rest is for cleaning up after a kill.
-func orderlyPart(bound time.Duration) time.Duration { return bound * 7 / 8 }
 
 // roundUp rounds a bound up to one of a few values, because each new value costs a commit that starts wait for. The
 // step doubles as the bound grows: 5 s becomes 6 s, and 20 s becomes 24 s.
