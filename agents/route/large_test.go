@@ -1,6 +1,7 @@
 package route
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -43,11 +44,14 @@ func TestMonitorsDoNotReadALargeTable(t *testing.T) {
 	// No lookup leads to a route behind a lower metric, but a probe and a stop must find it.
 	for to, gateway := range map[string]string{"16.0.9.0/24": "192.0.2.9", "2001:db8:1:9::/64": "2001:db8::9"} {
 		w := routeTo(to, gateway, "main")
-		nstest.IP(t, "route add "+to+" via "+gateway+" metric 5000")
+		nstest.IP(t, fmt.Sprint("route add ", to, " via ", gateway, " metric 5000 proto ", ownProtocol))
 		w.must(resources.OK, resources.ActionMonitor)
 		w.must(resources.OK, resources.ActionStop)
 		w.must(resources.NotRunning, resources.ActionMonitor)
 		w.params["gateway"] = strings.TrimSuffix(gateway, "9") + "2"
-		w.must(resources.OK, resources.ActionMonitor) // the other one is left alone
+		recurring := resources.Op{Action: resources.ActionMonitor, Interval: time.Second, Params: w.params}
+		if res := w.Execute(t.Context(), recurring); res.Code != resources.OK {
+			t.Errorf("the machine's own route has gone: %s", res.Reason)
+		}
 	}
 }

@@ -16,7 +16,7 @@ var actions = []resources.ActionSpec{
 var RouteMetadata = resources.Metadata{
 	Name: "Route", Version: "1.0", API: "1.0",
 	Short: "Manages a route",
-	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. The agent never replaces or removes a route with another gateway or device, even if the destination is the same.",
+	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. The route has the protocol number 84, and the agent never replaces or removes any other, even an equal one.",
 	Parameters: []resources.Parameter{
 		{Name: "destination", Type: resources.ParamString, Required: true, Unique: true, Short: "Destination",
 			Long: "A network address with a prefix length, a host address, or the word \"default\"."},

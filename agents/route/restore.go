@@ -19,7 +19,7 @@ func (Route) Restorer(op resources.Op) func(context.Context) error {
 	if err != nil || r.skip {
 		return nil
 	}
-	mine, _ := r.find()
+	mine, _ := r.find(isAnybodys)
 	if mine == nil {
 		return nil
 	}

@@ -1,8 +1,8 @@
 // Package route implements two agents through netlink: ocf:systole:Route manages a route, and ocf:systole:IPsrcaddr manages the
 // preferred source address of a route.
 //
-// The kernel's tables are the only state, so everything is idempotent and adopts
-// what is there. A route of somebody else is neither replaced nor removed.
+// The kernel's tables are the only state, so everything is idempotent. Route marks its routes with a protocol number,
+// and removes no others: the machine may have an equal route of its own, such as its default route.
 package route
 
 import (
@@ -23,6 +23,9 @@ import (
 	"systole/agents/support/netquery"
 	"systole/resources"
 )
+
+// ownProtocol marks the routes that Route has added. rtnetlink.h leaves 64 to 185 to anybody; agents/realserver has 83.
+const ownProtocol = 84
 
 // Route is the agent of routes. It has no state and is safe for concurrent use.
 type Route struct{}
@@ -56,7 +59,11 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStop:
 		err = r.stop()
 	case resources.ActionMonitor, "status":
-		err = r.monitor()
+		if op.IsProbe() {
+			err = r.require(isOwn) // otherwise a standby's equal route would count as a second copy
+		} else {
+			err = r.require(isAnybodys) // an equal route does the job too
+		}
 	case resources.ActionValidateAll:
 		_, err = r.toNetlink()
 	default:
@@ -102,7 +109,7 @@ func (Route) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
-	gone := func() bool { return ocferr.Is(r.monitor(), resources.NotRunning) }
+	gone := func() bool { return ocferr.Is(r.require(isAnybodys), resources.NotRunning) }
 	concerns := func(m syscall.NetlinkMessage) bool {
 		return m.Header.Type == unix.RTM_DELROUTE || m.Header.Type == unix.RTM_DELADDR || links.ReportsFailure(m)
 	}
@@ -179,7 +186,7 @@ func (r route) String() string {
 
 func (r route) toNetlink() (netlink.Route, error) {
 	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: int(netquery.FamilyOf(r.to.Addr())),
-		Protocol: unix.RTPROT_STATIC, Priority: r.metric}
+		Protocol: ownProtocol, Priority: r.metric}
 	if r.onlink {
 		n.SetFlag(netlink.FLAG_ONLINK)
 	}
@@ -218,21 +225,26 @@ func (r route) candidates() (q netquery.Routes, deviceExists bool, err error) {
 	return q, true, nil
 }
 
-// find returns the route in the kernel, or nil.
-func (r route) find() (*netquery.Route, error) {
+func isOwn(have netquery.Route) bool { return have.Protocol == ownProtocol }
+
+func isAnybodys(netquery.Route) bool { return true }
+
+// find returns a route in the kernel that has the parameters and whose owner counts, or nil.
+func (r route) find(ownerCounts func(netquery.Route) bool) (*netquery.Route, error) {
 	q, deviceExists, err := r.candidates()
 	if !deviceExists {
 		return nil, err
 	}
-	isMine := func(have netquery.Route) bool {
+	matches := func(have netquery.Route) bool {
 		sameHop := sameIP(have.Gateway, r.gateway) && have.Multipath == nil
-		return r.competesWith(have) && sameHop && (!r.source.IsValid() || sameIP(have.Source, r.source))
+		sameSource := !r.source.IsValid() || sameIP(have.Source, r.source)
+		return r.competesWith(have) && sameHop && sameSource && ownerCounts(have)
 	}
-	if used, ok := q.Used(r.to); ok && isMine(used) {
+	if used, ok := q.Used(r.to); ok && matches(used) {
 		return &used, nil
 	}
 	all, err := q.To(r.to)
-	if i := slices.IndexFunc(all, isMine); i >= 0 {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
 		return &all[i], nil
 	}
 	return nil, err
@@ -253,11 +265,13 @@ func (r route) start() error {
 	if table.Unused(r.to) && netlink.RouteAdd(&n) == nil { // fast path: a failover should not wait for a large table to be read
 		return nil
 	}
-	if mine, err := r.find(); err != nil || mine != nil {
+	if mine, err := r.find(isOwn); err != nil || mine != nil {
 		return err
 	}
-	err = r.prepend(n)
+	err = r.prepend(n, table)
 	switch {
+	case errors.Is(err, unix.EEXIST) && r.require(isAnybodys) == nil:
+		return nil // IPv6 takes no second copy of the machine's own route, which does the job
 	case errors.Is(err, unix.EEXIST):
 		return fmt.Errorf("%v: another route to that destination has the same metric; set a lower one", r)
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
@@ -271,24 +285,29 @@ func (r route) start() error {
 // usualMetric6 is what the kernel gives an IPv6 route that names no metric.
 const usualMetric6 = 1024
 
-func (r route) prepend(n netlink.Route) error {
+func (r route) prepend(n netlink.Route, table netquery.Routes) error {
 	if r.to.Addr().Is4() {
 		return netlink.RouteAddEcmp(&n) // despite its name, this is "ip route prepend"
 	}
-	// IPv6 would merge two routes of one metric into one with two next hops, so only a lower metric can go in front.
-	err := netlink.RouteAdd(&n)
-	if errors.Is(err, unix.EEXIST) && r.metric == 0 {
-		n.Priority = usualMetric6 - 1
-		return netlink.RouteAdd(&n)
+	if r.metric == 0 {
+		// IPv6 would merge two routes of one metric into one with two next hops, so only a lower metric can go in front.
+		others, err := table.To(r.to)
+		if err != nil {
+			return err
+		}
+		n.Priority = usualMetric6
+		for _, other := range others {
+			n.Priority = min(n.Priority, max(1, other.Metric-1)) // the kernel would turn 0 into the usual metric
+		}
 	}
-	return err
+	return netlink.RouteAdd(&n)
 }
 
-// stop removes every route that matches the parameters. If no metric is configured, there may be several.
+// stop removes every route of ours that matches the parameters. If no metric is configured, there may be several.
 func (r route) stop() error {
 	const mostCopies = 16
 	for range mostCopies {
-		mine, err := r.find()
+		mine, err := r.find(isOwn)
 		if err != nil || mine == nil {
 			return err
 		}
@@ -299,9 +318,10 @@ func (r route) stop() error {
 	return fmt.Errorf("the %v is still there after its removal", r)
 }
 
-func (r route) monitor() error {
-	mine, err := r.find()
-	if err == nil && mine == nil {
+// require returns the error "not running" unless find has a result.
+func (r route) require(ownerCounts func(netquery.Route) bool) error {
+	found, err := r.find(ownerCounts)
+	if err == nil && found == nil {
 		err = ocferr.Errorf(resources.NotRunning, "no %v", r)
 	}
 	return err

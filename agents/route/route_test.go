@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -218,5 +220,55 @@ func TestRouteOverridesTheMachinesOwn(t *testing.T) {
 		if got := wayTo(c.host); got != before {
 			t.Errorf("%v: after the stop, packets go through %s instead of %s", c, got, before)
 		}
+	}
+}
+
+func TestRouteLeavesAnEqualOneOfTheMachine(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	wire := nstest.NewWire(t)
+	nstest.IP(t, `route add default via 192.0.2.9
+		route add 198.51.100.0/24 via 192.0.2.9 src 192.0.2.1 proto static
+		route add default via 2001:db8::9 proto static
+		route add 2001:db8:5::/64 via 2001:db8::9 metric 100`)
+	tables := func() string {
+		all, err := netlink.RouteList(nil, netlink.FAMILY_ALL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(slices.DeleteFunc(all, func(r netlink.Route) bool { return r.Gw == nil }))
+	}
+	before := tables()
+	for _, params := range []map[string]string{
+		{"destination": "default", "gateway": "192.0.2.9", "device": wire.Near},
+		{"destination": "198.51.100.0/24", "gateway": "192.0.2.9"},
+		{"destination": "default", "gateway": "2001:db8::9"},
+		{"destination": "2001:db8:5::/64", "gateway": "2001:db8::9", "metric": "100"},
+	} {
+		w := world{t, Route{}, params}
+		w.must(resources.NotRunning, resources.ActionMonitor) // the probe on a standby
+		w.must(resources.OK, resources.ActionStart)
+		recurring := resources.Op{Action: resources.ActionMonitor, Interval: time.Second, Params: params}
+		if res := w.Execute(t.Context(), recurring); res.Code != resources.OK {
+			t.Errorf("%v: the monitor says %s", params, res.Reason)
+		}
+		w.must(resources.OK, resources.ActionStop)
+		if after := tables(); after != before {
+			t.Fatalf("%v: the routes were\n%s\nand are\n%s", params, before, after)
+		}
+	}
+}
+
+func TestIPv6RouteGoesBelowTheLowestMetric(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	nstest.NewWire(t)
+	nstest.IP(t, "route add default via 2001:db8::9 metric 100")
+	w := world{t, Route{}, map[string]string{"destination": "default", "gateway": "2001:db8::8"}}
+	w.must(resources.OK, resources.ActionStart)
+	if ways, err := netlink.RouteGet(net.ParseIP("2001:db8:7::5")); err != nil || ways[0].Gw.String() != "2001:db8::8" {
+		t.Errorf("packets go through %v, %v", ways, err)
 	}
 }
