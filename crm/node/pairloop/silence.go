@@ -121,8 +121,7 @@ func (p *Loop) probePeer(ctx context.Context, peer, device string, address addre
 	return p.resolve(ctx, []pair.Neighbour{{Device: device, Host: peerIP}})
 }
 
-// linkAnswer reports whether the peer's datagrams arrive on a device. It returns Unasked if no cluster link uses the
-// device.
+// linkAnswer reports whether a cluster link works on a device. It returns Unasked if none uses the device.
 func (p *Loop) linkAnswer(peer, device string) pair.Answer {
 	answer := pair.Unasked
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
@@ -146,12 +145,16 @@ func (p *Loop) deviceOf(link transport.Link) string {
 	return p.cfg.Wire.Attachment(map[string]string{"ip": far.Addr().String()}, nil).Device
 }
 
+// isSilent reports whether a link has failed in either direction. The peer's datagrams show only one. In the other,
+// this machine's own probes go unanswered, and the link is down.
 func (p *Loop) isSilent(link transport.Link) bool {
 	const missedBeats = 4
-	return time.Since(link.Heard) > missedBeats*p.cfg.Timing.Beat
+	cannotReceive := time.Since(link.Heard) > missedBeats*p.cfg.Timing.Beat
+	cannotSend := link.State == transport.LinkDown
+	return cannotReceive || cannotSend
 }
 
-// silentLinks returns the far addresses of the cluster links on which nothing arrives.
+// silentLinks returns the far addresses of the cluster links that are silent.
 func (p *Loop) silentLinks(peer string) (addrs []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
 		if p.isSilent(link) {
