@@ -87,8 +87,10 @@ func TestRemovedSettingsArePutBack(t *testing.T) {
 		{"Route", map[string]string{"destination": "198.51.100.1", "gateway": "192.0.2.2"}, func(h *host) { h.must(netlink.RouteDel(route)) }},
 		{"IPsrcaddr", map[string]string{"ipaddress": "192.0.2.1", "destination": "198.51.100.1"}, func(h *host) { h.must(netlink.RouteReplace(route)) }},
 	} {
-		if err := netlink.RouteReplace(route); err != nil {
-			t.Fatal(err)
+		if c.agent == "IPsrcaddr" { // it changes a route of the machine; for Route, that would stand in for the removed one
+			if err := netlink.RouteReplace(route); err != nil {
+				t.Fatal(err)
+			}
 		}
 		h := newHost(t, "ocf:systole:"+c.agent, c.params)
 		for range maxRemovals {
