@@ -56,10 +56,10 @@ func MACs() (all []string) {
 
 var macs netquery.MACs
 
-// Announce sends one announcement for the address, if this machine has it.
+// Announce sends one announcement for the address, if this machine has it and arp_count is not 0.
 func Announce(params map[string]string) error {
 	c, p, there, err := locateFromParams(params)
-	if err != nil || !there || !p.ethernet() {
+	if err != nil || !there || !p.ethernet() || c.count <= 0 {
 		return err
 	}
 	s, err := openSocket(p, 0)

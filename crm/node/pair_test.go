@@ -363,6 +363,9 @@ func TestPairMeetsAgain(t *testing.T) {
 			enforcer := a // the heavier one
 			if heals != "both networks" {
 				enforcer = c.nodes["a"] // they cannot compare weights
+				// Only an announcement after the conflict is sure to bring all clients back.
+				earlier := enforcer.announced.Load()
+				c.until("an announcement", func() bool { return enforcer.announced.Load() > earlier })
 			}
 			c.stays("vip", enforcer.name)
 			c.net.HealAll()

@@ -27,8 +27,9 @@ type takeover struct {
 	tieBreakerDown, neighbourDown, carrierDown countdown
 	answeredSincePeerLeft                      bool // a tie-breaker has answered since the peer fell silent
 
-	untilRelease  countdown // runs until it releases an address that another host answers for too
-	untilAnnounce countdown // runs until it announces its addresses again meanwhile
+	untilRelease   countdown     // runs until it releases an address that another host answers for too
+	wasInConflict  bool          // another host did so at the last step
+	unannouncedFor time.Duration // the time since it last announced its addresses; only the lower name counts it
 
 	mayTakeFor    time.Duration // for how long [Facts.MayTake] has been true
 	extraStopTime time.Duration // the extra time that the peer needs to stop what this machine had given up to it
@@ -182,10 +183,24 @@ func (k *takeover) updateKillTimer(elapsed time.Duration, o Observation, t lease
 	return k.untilKill.over() || startedWhileCutOff
 }
 
-// updateAnnounceTimer advances by one step, and reports whether to send gratuitous ARP now. In an address conflict the
-// machine with the lower name keeps the address, and so repeatedly draws the clients back to itself.
+// updateAnnounceTimer advances by one step, and reports whether to send gratuitous ARP now. After an address conflict
+// the clients must find the machine that keeps the address, which is usually the one with the lower name. That one also
+// announces when it sees no conflict, but seldom: the other may have released the address between two surveys.
 func (k *takeover) updateAnnounceTimer(elapsed time.Duration, o Observation, t lease.Timing) bool {
-	due := o.Survey.OwnAddressClaimed && o.hasLowerName() && k.untilAnnounce.over()
-	k.untilAnnounce.advanceOrRestart(elapsed, due, t.DetectWithin/2)
+	inConflict := o.Survey.OwnAddressClaimed
+	conflictHasEnded := k.wasInConflict && !inConflict
+	k.wasInConflict = inConflict
+
+	pause := t.NoProgressTimeout
+	if inConflict {
+		pause = t.DetectWithin / 2
+	}
+	if o.Survey.done() && o.hasLowerName() {
+		k.unannouncedFor += elapsed
+	}
+	due := conflictHasEnded || k.unannouncedFor >= pause
+	if due {
+		k.unannouncedFor = 0
+	}
 	return due
 }

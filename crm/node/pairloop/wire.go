@@ -239,7 +239,7 @@ func (p *Loop) probeARP(ctx context.Context, a address, testRelay bool) pair.Pro
 	}
 }
 
-// announceAddresses sends gratuitous ARP for this machine's virtual IPs, after another host has answered for them.
+// announceAddresses sends gratuitous ARP for this machine's virtual IPs, for which the peer may have answered too.
 func (p *Loop) announceAddresses() {
 	for _, active := range p.cfg.Executor.Active() {
 		if isAddress(active.Op.Agent) {
