@@ -23,10 +23,12 @@ func (m mirror) noteApartSince(since time.Time) {
 	}
 }
 
-// recordConnection records since when the mirror is apart, and whether the peer may be writing meanwhile.
+// recordConnection records when the connection was lost, since when the disks are apart, and whether the peer was
+// primary, so that it may be writing meanwhile.
 func (m mirror) recordConnection(ctx context.Context, s State) {
 	r := m.record
-	if s.Connected() || s.Promoted() { // otherwise the peer's role is unknown, and the last known one stays
+	// A disconnected standby cannot know its peer's role, so it keeps the last known one.
+	if s.Connected() || s.Promoted() {
 		r.PeerWasPrimary = s.peerPromoted()
 	}
 	if s.Connected() {
@@ -35,29 +37,31 @@ func (m mirror) recordConnection(ctx context.Context, s State) {
 		r.DisconnectedAt = time.Now().UTC().Round(0) // without the monotonic reading, as in the file
 	}
 	switch {
-	case s.Whole():
+	case s.Whole(): // connected, and all disks are up to date
 		r.noteInSync()
 	case r.ApartSince.IsZero() && !s.Connected():
-		// The last monitor may have seen a connection that was already dead.
+		// The last monitor may have seen a connection that was already dead. So go back by the time that DRBD
+		// needs to detect that.
 		detectionTime, _ := m.Notice(ctx, m.name)
 		m.noteApartSince(r.lastInSync.Add(-detectionTime))
 	}
 }
 
-// noticeSkew is how much earlier than this side the peer may have noticed that the connection is lost.
-const noticeSkew = 2 * time.Second
+// detectionSkew is how much earlier than this side the peer may have noticed that the connection is lost.
+const detectionSkew = 2 * time.Second
 
-// mayBeLeftBehind reports whether this is a standby that has lost its primary, and still takes its disk for current.
+// mayBeLeftBehind reports whether this is a standby that has lost its primary, while DRBD still calls its disk up to
+// date. That is the part of [mirror.leftBehind] that needs no evidence from the cluster.
 func (m mirror) mayBeLeftBehind(s State) bool {
 	hasLostPrimary := m.record.PeerWasPrimary && !m.record.DisconnectedAt.IsZero()
 	return hasLostPrimary && !s.Promoted() && s.peerUnknown() && s.Current()
 }
 
-// leftBehind reports whether the peer may have served clients after the connection was lost, and since when it served.
-// What it served earlier is on both disks.
+// leftBehind reports whether the peer may have served clients after the connection was lost. What it served earlier is
+// on both disks. since is when the peer began to serve while the cluster could not reach it.
 func (m mirror) leftBehind(s State) (since time.Time, isLeftBehind bool) {
 	servedFrom, servedUntil := m.cfg.LeftBehind()
-	servedAfterDisconnect := servedUntil.After(m.record.DisconnectedAt.Add(-noticeSkew))
+	servedAfterDisconnect := servedUntil.After(m.record.DisconnectedAt.Add(-detectionSkew))
 	return servedFrom, m.mayBeLeftBehind(s) && servedAfterDisconnect
 }
 
@@ -77,10 +81,10 @@ func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
 	if !isLeftBehind {
 		return false
 	}
-	live, _ := m.settings(ctx, m.name)
+	settings, _ := m.settings(ctx, m.name) // after an error there is no policy, so the disk is outdated
 	// With this policy, a primary that has lost its peer suspends its writes, so this disk lacks nothing.
-	if slices.Contains(live.values("fencing"), "resource-and-stonith") {
-		m.record.PeerWasPrimary = false
+	if slices.Contains(settings.values("fencing"), "resource-and-stonith") {
+		m.record.PeerWasPrimary = false // so that leftBehind no longer holds
 		return false
 	}
 	if err := m.adm(ctx, "outdate", m.name); err != nil {
@@ -95,7 +99,9 @@ func (m mirror) outdateIfLeftBehind(ctx context.Context, s State) bool {
 
 // lossAccepted reports whether an administrator wants this disk promoted, although it may lack its peer's last writes.
 func (m mirror) lossAccepted(s State) bool {
-	mayBeForced := s.intact() && !s.Promoted() && !s.besideCurrentPeer() && !m.record.ApartSince.IsZero()
+	isCompleteStandby := s.intact() && !s.Promoted() // it has a complete version of the data, even if an old one
+	isApart := !m.record.ApartSince.IsZero()
+	mayBeForced := isCompleteStandby && isApart && !s.seesUpToDatePeer()
 	// The administrator's attribute names the time, so that it does not apply to a later loss.
 	lossAttribute := resources.MirrorLossAccepted.Attribute(m.name)
 	return mayBeForced && m.ownAttribute(lossAttribute) == timeText(m.record.ApartSince)

@@ -11,6 +11,8 @@ import (
 
 // This file tells the cluster about this node's disk, and learns about the peer's, through transient node attributes.
 // [resources.MirrorFact] lists them. Each node writes only its own.
+//
+// An operation reads the attributes once (m.attributes), so it does not see what it has set itself.
 
 // readAttributes returns the attributes of all nodes, by node and name.
 // Without an answer from the cluster there are none.
@@ -32,43 +34,47 @@ func (m mirror) scoreOf(node string) int {
 // peerFacts is what the other nodes have published about their disks.
 type peerFacts struct {
 	score        int       // the highest promotion score
-	unverified   bool      // one of the disks is not trusted
+	untrusted    bool      // one of the disks is unverified or rolled back; see [trust]
 	foundEqualAt time.Time // when the latest comparison of the disks ended
 }
 
-func (p peerFacts) isTrustedAndPromotable() bool { return p.score > 0 && !p.unverified }
+func (p peerFacts) isTrustedAndPromotable() bool { return p.score > 0 && !p.untrusted }
 
+// peerFacts returns the zero value if the cluster has not answered.
 func (m mirror) peerFacts() (p peerFacts) {
 	for node, attrs := range m.attributes() {
 		if node == m.op.Node {
 			continue
 		}
 		p.score = max(p.score, m.scoreOf(node))
-		p.unverified = p.unverified || attrs[resources.MirrorUnverified.Attribute(m.name)] != ""
-		equal, _ := time.Parse(time.RFC3339, attrs[resources.MirrorEqual.Attribute(m.name)]) // zero if it is not set
-		if equal.After(p.foundEqualAt) {
-			p.foundEqualAt = equal
+		p.untrusted = p.untrusted || attrs[resources.MirrorUnverified.Attribute(m.name)] != ""
+		equalAt, _ := time.Parse(time.RFC3339, attrs[resources.MirrorEqual.Attribute(m.name)]) // zero if it is not set
+		if equalAt.After(p.foundEqualAt) {
+			p.foundEqualAt = equalAt
 		}
 	}
 	return p
 }
 
-// publish brings this node's attributes in line with its record. An empty value removes an attribute.
+// atOnce is the delay of a change that the cluster must not postpone.
+const atOnce time.Duration = 0
+
+// publish brings this node's attributes in line with its [record]. An empty value removes an attribute.
 func (m mirror) publish(ctx context.Context, s State) {
 	r := m.record
-	untrusted, apartSince, apartDelay := "", "", time.Duration(0)
+	untrusted, apartSince, apartDelay := "", "", atOnce
 	if r.Trust != trusted {
 		untrusted = "true"
 	}
 	if s.Promoted() {
 		// A change right after a promotion would make the cluster plan again, and delay the failover.
 		apartDelay = scoreDelay
-	} else if s.intact() && !s.besideCurrentPeer() { // a standby with a complete copy, and no peer to update it
+	} else if s.intact() && !s.seesUpToDatePeer() { // a standby with a complete copy, and no peer to update it
 		apartSince = timeText(r.ApartSince)
 	}
-	m.setFact(ctx, resources.MirrorUnverified, untrusted, 0)
+	m.setFact(ctx, resources.MirrorUnverified, untrusted, atOnce)
 	m.setFact(ctx, resources.MirrorApart, apartSince, apartDelay)
-	m.setFact(ctx, resources.MirrorEqual, timeText(r.FoundEqualAt), 0)
+	m.setFact(ctx, resources.MirrorEqual, timeText(r.FoundEqualAt), atOnce)
 	if apartSince == "" { // an accepted loss no longer applies
 		m.setFact(ctx, resources.MirrorLossAccepted, "", apartDelay)
 	}
@@ -87,6 +93,7 @@ func (m mirror) setFact(ctx context.Context, fact resources.MirrorFact, value st
 	}
 }
 
+// timeText formats a time as the value of an attribute. The zero time gives "", which removes the attribute.
 func timeText(t time.Time) string {
 	if t.IsZero() {
 		return ""

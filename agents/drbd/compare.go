@@ -32,6 +32,8 @@ const (
 	// firstComparisonAfter spares a new mirror, which has just been copied.
 	firstComparisonAfter = 24 * time.Hour
 	comparisonEvery      = 30 * 24 * time.Hour
+	// retryComparisonAfter postpones a monthly comparison that has failed.
+	retryComparisonAfter = 24 * time.Hour
 
 	// An unverified disk is compared without a break. The monthly comparison reads one slice in each slowPace.
 	urgentSliceKiB = 1 << 20
@@ -46,14 +48,15 @@ const (
 // compare takes the next step towards two equal disks. An error says why an untrusted disk makes no progress.
 func (m mirror) compare(ctx context.Context, s State) error {
 	r, now := m.record, time.Now()
+	// DRBD must take both disks for up to date, and must have finished the last slice.
 	if canCompare := s.Whole() && !s.Verifying() && s.Size != 0; !canCompare {
 		return nil
 	}
 	if r.Trust == rolledBack {
 		return m.copyFromPeer(ctx)
 	}
-	hasSource := s.Promoted() || s.peerPromoted() // a repair copies from the primary
-	if !hasSource || !m.owesComparison(s, now) {
+	hasPrimary := s.Promoted() || s.peerPromoted() // a repair copies from the primary
+	if !hasPrimary || !m.owesComparison(s, now) {
 		return nil
 	}
 	current, err := m.generations(ctx)
@@ -67,7 +70,7 @@ func (m mirror) compare(ctx context.Context, s State) error {
 	case r.Trust == trusted:
 		m.compareSlowly(ctx, current, now)
 		return nil
-	case s.OutOfSync > maxInFlightKiB && s.peerPromoted():
+	case s.OutOfSync > maxInFlightKiB && s.peerPromoted(): // an unverified standby differs by more than writes explain
 		m.distrust(rolledBack, "it lacks writes that DRBD does not know of")
 		return m.copyFromPeer(ctx)
 	}
@@ -83,36 +86,39 @@ func (c *comparison) accountForSlice(current generations) {
 	c.SliceGenerations = ""
 }
 
-// compareSlowly starts the next slice of the monthly comparison, if that is due. An error is no fault of the mirror.
+// compareSlowly starts the next slice of the monthly comparison, if that is due. An error is only logged, because it is
+// no fault of the mirror.
 func (m mirror) compareSlowly(ctx context.Context, current generations, now time.Time) {
 	r := m.record
-	if now.Sub(r.Comparison.SliceStartedAt).Abs() < slowPace {
+	if now.Sub(r.Comparison.SliceStartedAt).Abs() < slowPace { // Abs, in case the clock has been set back
 		return
 	}
 	if err := m.compareSlice(ctx, slowSliceKiB, current); err != nil {
 		m.cfg.Log.Warn("the monthly comparison of the mirror's disks is put off for a day",
 			"rsc", m.op.Resource, "err", err)
-		r.Comparison, r.NextComparisonAt = comparison{}, now.Add(firstComparisonAfter)
+		r.Comparison, r.NextComparisonAt = comparison{}, now.Add(retryComparisonAfter)
 	}
 }
 
 // owesComparison reports whether this side has a comparison to begin or to finish.
-// The monthly one is the standby's job.
+// The monthly one is the standby's job, and is not due while either side has made one within the month.
 func (m mirror) owesComparison(s State, now time.Time) bool {
 	r := m.record
-	if r.Trust == unverified || r.Comparison != (comparison{}) {
+	hasBegun := r.Comparison != (comparison{})
+	if r.Trust == unverified || hasBegun {
 		return true
 	}
-	return !s.Promoted() && now.After(r.NextComparisonAt) && now.After(m.peerFacts().foundEqualAt.Add(comparisonEvery))
+	isDueHere := !s.Promoted() && now.After(r.NextComparisonAt)
+	return isDueHere && now.After(m.peerFacts().foundEqualAt.Add(comparisonEvery))
 }
 
 // compareSlice starts the comparison of the next slice, and does not wait for it.
 func (m mirror) compareSlice(ctx context.Context, lengthKiB int64, current generations) error {
-	live, err := m.settings(ctx, m.name)
+	settings, err := m.settings(ctx, m.name)
 	if err != nil {
 		return err
 	}
-	if firstExcept(live.values("verify-alg"), "") == "" {
+	if algorithm := firstExcept(settings.values("verify-alg"), ""); algorithm == "" {
 		return ocferr.NeedsAdminf(`DRBD has no verify-alg; run "crm cluster mirror protect %s"`, m.name)
 	}
 	if err := m.record.save(); err != nil { // without the record, the same slice would be compared forever
@@ -129,9 +135,10 @@ func (m mirror) compareSlice(ctx context.Context, lengthKiB int64, current gener
 }
 
 // finishComparison has DRBD copy the blocks that it has found to differ, and trusts the disk once there are none.
+// While blocks differ, the first call reconnects the mirror, and the next one has the standby's disk overwritten.
 func (m mirror) finishComparison(ctx context.Context, s State, now time.Time) error {
 	r := m.record
-	switch { // each call escalates by one case
+	switch {
 	case s.OutOfSync == 0:
 		m.cfg.Log.Info("the two disks of the mirror are equal", "rsc", m.op.Resource)
 		r.Trust, r.Comparison = trusted, comparison{}
@@ -142,7 +149,7 @@ func (m mirror) finishComparison(ctx context.Context, s State, now time.Time) er
 		r.Comparison.Reconnected = m.reconnect(ctx)
 	case s.Promoted(): // DRBD 9 may not resync after a reconnection, so the standby is copied in full
 		return m.adm(ctx, "invalidate-remote", m.name)
-	default:
+	default: // likewise, and this side is the standby
 		return m.copyFromPeer(ctx)
 	}
 	return nil
@@ -157,7 +164,7 @@ func (m mirror) trustWarning(stalled error) error {
 	case m.record.Trust == rolledBack:
 		return fmt.Errorf("the disk of the mirror %s was restored from a snapshot, "+
 			"and must first be copied from its peer", m.name)
-	case ocferr.Is(stalled, resources.Degraded):
+	case ocferr.Is(stalled, resources.Degraded): // only an administrator can remove the cause
 		return ocferr.NeedsAdminf(unclean+"cannot be compared with its peer: %v", m.name, stalled)
 	case stalled != nil:
 		return fmt.Errorf(unclean+"its comparison with the peer has failed: %v", m.name, stalled)

@@ -326,7 +326,7 @@ func (m mirror) promote(ctx context.Context) error {
 
 // promotionBlocker is [State.promotionBlocker], with what only the agent knows.
 func (m mirror) promotionBlocker(s State) error {
-	if m.record.Trust == rolledBack && !s.besideCurrentPeer() {
+	if m.record.Trust == rolledBack && !s.seesUpToDatePeer() {
 		return errors.New("its disk was restored from a snapshot")
 	}
 	return s.promotionBlocker()

@@ -23,6 +23,7 @@ const (
 // markInconsistent is the argument of "drbdadm set-gi" that clears the flag "consistent", and keeps all other fields.
 const markInconsistent = "::::0"
 
+// generations reads the generation identifiers of this node's disk.
 func (m mirror) generations(ctx context.Context) (generations, error) {
 	out, err := m.admOutput(ctx, "get-gi", m.name)
 	return generations(strings.TrimSpace(out)), err
@@ -40,7 +41,8 @@ func (g generations) allVolumes(holds func(fields []string) bool) bool {
 	return len(lines) > 0
 }
 
-// neverWroteAlone reports whether the peer has every write that this side has acknowledged.
+// neverWroteAlone reports whether the peer has every write that this side has acknowledged. DRBD sets the bitmap
+// UUID when a side writes without its peer. Identifiers that are missing or malformed give false.
 func (g generations) neverWroteAlone() bool {
 	return g.allVolumes(func(fields []string) bool { return strings.Trim(fields[bitmapField], "0") == "" })
 }
@@ -54,9 +56,9 @@ func (g generations) crashedAsPrimary() bool {
 // other UUID fields, so it is enough to find that of g anywhere in later.
 func (g generations) precedes(later generations) bool {
 	return g != later && g.allVolumes(func(fields []string) bool {
-		const significant = 15 // the last digit of a UUID changes with the role
+		const stableDigits = 15 // of 16: the last digit of a UUID changes with the role
 		current := fields[currentField]
-		isBlank := len(strings.TrimLeft(current, "0")) <= 1
-		return len(current) > significant && !isBlank && strings.Contains(string(later), current[:significant])
+		isBlank := len(strings.TrimLeft(current, "0")) <= 1 // its stable digits are zeros, as in any unused field
+		return len(current) > stableDigits && !isBlank && strings.Contains(string(later), current[:stableDigits])
 	})
 }

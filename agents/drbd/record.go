@@ -31,7 +31,7 @@ type record struct {
 	Trust trust `json:"trust"`
 	// UpInBoot is the ID of the boot in which the agent has brought the mirror up; "" while it is down.
 	UpInBoot string `json:"boot,omitempty"`
-	// GenerationsAtStop is set from a clean stop until the next start.
+	// GenerationsAtStop are DRBD's generation identifiers after a clean stop; "" from the next start on.
 	GenerationsAtStop generations `json:"stopped_at,omitempty"`
 	// HandledRollback is the last [Config.Rollback] that has been acted on.
 	HandledRollback uint64 `json:"rollback,omitempty"`
@@ -70,7 +70,7 @@ func (m mirror) readRecord() *recordFile {
 		err = json.Unmarshal(text, &f.saved)
 	}
 	f.record = f.saved
-	if err != nil {
+	if err != nil { // the file is missing or damaged
 		f.isNew = errors.Is(err, fs.ErrNotExist)
 		f.record = record{
 			Trust: unverified, UpInBoot: m.bootID(), HandledRollback: m.cfg.Rollback(),
@@ -103,7 +103,8 @@ func (f *recordFile) save() error {
 	return nil
 }
 
-// noteInSync records that the mirror is in sync now. Every monitor calls it, so it only touches the file.
+// noteInSync records that the mirror is in sync now. Every monitor calls it, so it does not rewrite the file, but
+// only sets its modification time, which the next operation reads as lastInSync.
 func (f *recordFile) noteInSync() {
 	f.ApartSince = time.Time{}
 	_ = os.Chtimes(f.path, time.Time{}, time.Now()) // an older time only overstates a loss

@@ -31,14 +31,15 @@ const noScore = -1
 
 // updateScore publishes the score for the mirror's state.
 func (m mirror) updateScore(ctx context.Context, s State) {
-	score, delay := m.score(s), time.Duration(0)
+	score, delay := m.score(s), atOnce
 	if score <= 0 {
 		m.setScore(ctx, noScore, delay)
 		return
 	}
 	// This node is probably about to be promoted, and the lower score must not hold that up.
 	secondaryLostPeer := s.Current() && !s.Promoted() && s.peerUnknown()
-	if m.op.Action != resources.ActionStart && secondaryLostPeer && score < m.scoreOf(m.op.Node) {
+	isStart := m.op.Action == resources.ActionStart
+	if !isStart && secondaryLostPeer && score < m.scoreOf(m.op.Node) {
 		delay = scoreDelay
 	}
 	m.setScore(ctx, score, delay)
@@ -54,19 +55,20 @@ func (m mirror) setScore(ctx context.Context, score int, delay time.Duration) {
 	}
 }
 
-// score returns the promotion score, which the worst volume determines.
+// score returns the promotion score, which the worst volume determines. 0 means that this side must not be promoted.
 func (m mirror) score(s State) int {
 	yieldToPrimary, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary"))
+	isUpToDate, isPrimaryOrSeesPeer := s.Current(), s.Promoted() || !s.peerUnknown()
 	switch { // the first case that matches decides
-	case m.lossAccepted(s):
+	case m.lossAccepted(s): // an administrator overrules all that follows
 		return m.scores[scoreUpToDate]
 	case yieldToPrimary && s.peerPromoted(), s.promotionBlocker() != nil, m.withholdsScore(s):
 		return 0
 	case m.blocksPlannedMoves(s):
 		return infinity
-	case s.Current() && (s.Promoted() || !s.peerUnknown()):
+	case isUpToDate && isPrimaryOrSeesPeer:
 		return m.scores[scoreUpToDate]
-	case s.Current():
+	case isUpToDate:
 		return m.scores[scorePeerUnknown]
 	case s.each(Volume.reachesUpToDateData):
 		return m.scores[scorePeerUpToDate]
@@ -80,21 +82,22 @@ func (m mirror) blocksPlannedMoves(s State) bool {
 	switch {
 	case !s.Current() || !s.Connected():
 		return false
-	case m.record.Trust == trusted: // the trusted disk is the better one
-		return m.peerFacts().unverified
+	case m.record.Trust == trusted: // a trusted disk is preferred to an untrusted one
+		return m.peerFacts().untrusted
 	}
 	return s.Promoted() // an untrusted disk that is already in use stays in use
 }
 
 // withholdsScore reports whether a standby with an untrusted disk must not offer itself for promotion. One that was
-// rolled back never does. An unverified one waits until a peer that comes first has published the score infinity.
+// rolled back never does. An unverified one yields to an up-to-date peer that is primary or trusted: it offers itself
+// only after that peer has published the score infinity, so that it is promoted only if the peer fails or is banned.
 func (m mirror) withholdsScore(s State) bool {
 	if s.Promoted() || m.record.Trust == trusted {
 		return false
 	}
-	peerComesFirst := s.besideCurrentPeer() && (s.peerPromoted() || !m.peerFacts().unverified)
+	peerIsPreferred := s.seesUpToDatePeer() && (s.peerPromoted() || !m.peerFacts().untrusted)
 	if m.record.Trust == rolledBack {
 		return true
 	}
-	return peerComesFirst && m.peerFacts().score < infinity
+	return peerIsPreferred && m.peerFacts().score < infinity
 }

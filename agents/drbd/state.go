@@ -79,8 +79,8 @@ func (s State) intact() bool {
 	return s.each(func(v Volume) bool { return v.Disk == upToDate || v.Disk == consistent || v.Disk == outdated })
 }
 
-// besideCurrentPeer reports whether every volume is connected to a copy that is up to date.
-func (s State) besideCurrentPeer() bool {
+// seesUpToDatePeer reports whether every volume is connected to a copy that is up to date.
+func (s State) seesUpToDatePeer() bool {
 	return s.each(func(v Volume) bool { return v.hasCopy(upToDate) })
 }
 

@@ -14,7 +14,7 @@ import (
 // reconnectAfterStranger offers a new connection if a failed authentication has ended the last one.
 // It reports whether it has.
 func (m mirror) reconnectAfterStranger(ctx context.Context, s State) bool {
-	if !s.Alone || !authenticationEnded(m.cfg.KernelLog(), m.name) {
+	if isStandAlone := s.Alone; !isStandAlone || !authenticationFailed(m.cfg.KernelLog(), m.name) {
 		return false
 	}
 	m.cfg.Log.Warn("a machine without the mirror's secret was refused; waiting for the peer again",
@@ -22,8 +22,9 @@ func (m mirror) reconnectAfterStranger(ctx context.Context, s State) bool {
 	return m.adm(ctx, "connect", m.name) == nil
 }
 
-// authenticationEnded reports whether a resource's latest connection has failed to authenticate.
-func authenticationEnded(kernelLog, resource string) (failed bool) {
+// authenticationFailed reports whether a resource's latest connection has failed to authenticate.
+// The log is oldest first, so the last line that matches decides.
+func authenticationFailed(kernelLog, resource string) (failed bool) {
 	for line := range strings.Lines(kernelLog) {
 		// DRBD 8 writes "drbd r0: ...", and DRBD 9 "drbd r0 PEER: ...".
 		isOurs := strings.Contains(line, "drbd "+resource+":") || strings.Contains(line, "drbd "+resource+" ")

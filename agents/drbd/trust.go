@@ -22,8 +22,8 @@ func (m mirror) distrust(to trust, why string) {
 	m.cfg.Log.Warn("the mirror's disk must be checked against its peer: "+why, "rsc", m.op.Resource)
 }
 
-// noticeRollback acts on the cluster's evidence that the whole machine was restored.
-func (m mirror) noticeRollback() {
+// handleRollback acts on the cluster's evidence that the whole machine was restored.
+func (m mirror) handleRollback() {
 	if latest := m.cfg.Rollback(); latest != 0 && latest != m.record.HandledRollback {
 		m.record.HandledRollback = latest
 		m.distrust(rolledBack, "this machine was restored from a snapshot")
@@ -33,36 +33,38 @@ func (m mirror) noticeRollback() {
 // examineDisk decides how far a disk is trusted. Call it before the mirror is brought up.
 func (m mirror) examineDisk(ctx context.Context) error {
 	r := m.record
-	if r.isNew {
+	if r.isNew { // without a record, nothing is known against the disk
 		return nil
 	}
-	found, err := m.generations(ctx)
+	onDisk, err := m.generations(ctx)
 	switch {
-	case err == nil && found == r.GenerationsAtStop: // it is as the agent left it
-	case found.precedes(r.GenerationsAtStop):
+	case err == nil && onDisk == r.GenerationsAtStop: // it is as the agent left it
+	case onDisk.precedes(r.GenerationsAtStop):
 		m.distrust(rolledBack, "it is older than when it was stopped")
 	default:
 		m.distrust(unverified, "it was not stopped cleanly")
 	}
-	m.noticeRollback()
-	m.noteApartSince(r.lastInSync)
+	m.handleRollback()
+	m.noteApartSince(r.lastInSync) // the peer may have written while this side was down
 	r.UpInBoot, r.GenerationsAtStop = m.bootID(), ""
 	m.saveRecord()
 	if r.Trust == trusted {
 		return nil
 	}
-	m.publish(ctx, State{}) // before the peer can see the connection
-	return m.yieldToPeer(ctx, found)
+	// The peer must learn of the distrust before the two connect. The mirror is still down, so its state is empty.
+	m.publish(ctx, State{})
+	return m.yieldToPeer(ctx, onDisk)
 }
 
 // yieldToPeer keeps an untrusted disk that is down from overwriting its peer's when the two connect.
-func (m mirror) yieldToPeer(ctx context.Context, found generations) error {
+// onDisk are the generation identifiers that the disk has now.
+func (m mirror) yieldToPeer(ctx context.Context, onDisk generations) error {
 	isRolledBack := m.record.Trust == rolledBack
 	peerIsBetter := isRolledBack || m.peerFacts().isTrustedAndPromotable()
 	switch {
-	case !found.neverWroteAlone(): // it may have writes that the peer lacks, and those must not be given up
+	case !onDisk.neverWroteAlone(): // it may have writes that the peer lacks, and those must not be given up
 		return nil
-	case found.crashedAsPrimary() && peerIsBetter:
+	case onDisk.crashedAsPrimary() && peerIsBetter:
 		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
 		// DRBD refuses to edit metadata that a crash has left behind, until the activity log has been applied.
 		if err := m.adm(ctx, "apply-al", m.name); err != nil {
@@ -81,7 +83,8 @@ func (m mirror) noteCleanStop(ctx context.Context) {
 	m.record.GenerationsAtStop, _ = m.generations(ctx) // without them, the disk is compared after its next start
 }
 
-// noteDown records that the mirror has been taken down by another program.
+// noteDown records that the mirror has been taken down by another program. If such a program brings it up again,
+// [mirror.reviseTrust] then distrusts the disk.
 func (m mirror) noteDown() {
 	if !m.record.isNew && m.record.UpInBoot == m.bootID() {
 		m.record.UpInBoot = ""
@@ -92,11 +95,11 @@ func (m mirror) noteDown() {
 // reviseTrust updates the trust in a disk that is up.
 func (m mirror) reviseTrust(s State) {
 	r := m.record
-	if r.UpInBoot != m.bootID() {
+	if wasBroughtUpByAgent := r.UpInBoot == m.bootID(); !wasBroughtUpByAgent {
 		r.UpInBoot, r.GenerationsAtStop = m.bootID(), ""
 		m.distrust(unverified, "another program has brought it up")
 	}
-	m.noticeRollback()
+	m.handleRollback()
 	switch {
 	case s.each(func(v Volume) bool { return v.Client }): // it is meant to have no disk
 		r.Trust = trusted
@@ -107,7 +110,8 @@ func (m mirror) reviseTrust(s State) {
 	}
 }
 
-// copyFromPeer has DRBD overwrite the whole disk. From here on, DRBD itself knows that the disk is not current.
+// copyFromPeer has DRBD overwrite the whole disk. From here on, DRBD itself knows that the disk is not current,
+// so its statement is trusted again, although the copy has only begun.
 func (m mirror) copyFromPeer(ctx context.Context) error {
 	if err := m.adm(ctx, "invalidate", m.name); err != nil {
 		return err
@@ -120,11 +124,11 @@ func (m mirror) copyFromPeer(ctx context.Context) error {
 // DRBD reads from the peer until the copy is complete.
 func (m mirror) preferPeersData(ctx context.Context, s State) error {
 	isUntrustedStandby := m.record.Trust != trusted && !s.Promoted()
-	peerIsCurrentStandby := s.besideCurrentPeer() && !s.peerPromoted()
-	if !isUntrustedStandby || !peerIsCurrentStandby || m.peerFacts().unverified {
+	peerIsCurrentStandby := s.seesUpToDatePeer() && !s.peerPromoted()
+	if !isUntrustedStandby || !peerIsCurrentStandby || m.peerFacts().untrusted {
 		return nil
 	}
-	if !s.Whole() {
+	if !s.Whole() { // a disk is overwritten only while DRBD takes both for equal, or writes could be lost
 		return fmt.Errorf("%s has not been compared with its peer, and is still syncing", m.name)
 	}
 	defer m.saveRecord()

@@ -50,7 +50,7 @@ func (m mirror) warning(ctx context.Context, s State, stalled error) error {
 // leftBehindWarning says how to go on with a disk that may lack its peer's last writes, while that peer is out of reach.
 func (m mirror) leftBehindWarning(s State) error {
 	isBarred := !s.Current() || m.record.Trust == rolledBack
-	if !isBarred || !s.intact() || s.Promoted() || s.Alone || s.besideCurrentPeer() || m.record.ApartSince.IsZero() {
+	if !isBarred || !s.intact() || s.Promoted() || s.Alone || s.seesUpToDatePeer() || m.record.ApartSince.IsZero() {
 		return nil
 	}
 	return fmt.Errorf(`the mirror %s, whose local disk is %s, may lack what its peer has written since %s; bring the peer back, `+
