@@ -39,9 +39,10 @@ type lastReadings struct {
 	byDir *map[string]reading // a pointer, because Agent was released as a comparable type
 }
 
+// reading is the result of examining a mount point.
 type reading struct {
 	shortage    space.Shortage
-	pausedUntil time.Time
+	pausedUntil time.Time // it has not answered, and is left alone until then
 }
 
 func (l *lastReadings) get(dir string) reading {
@@ -69,9 +70,9 @@ func (a *Agent) examine(ctx context.Context, dir, disk string) (space.Shortage, 
 	if time.Now().Before(last.pausedUntil) {
 		return last.shortage, nil
 	}
-	soon, cancel := withExamineTimeout(ctx)
+	limited, cancel := withExamineTimeout(ctx)
 	defer cancel()
-	shortage, err := a.inChild(soon, "examine", dir, disk)
+	shortage, err := a.inChild(limited, "examine", dir, disk) // runs printShortage, whose system calls may hang
 	switch {
 	case errors.Is(err, unix.EIO):
 		return "", fmt.Errorf(`the file system on %s has failed: it answers with an I/O error; see "journalctl -k"`, dir)
@@ -84,6 +85,7 @@ func (a *Agent) examine(ctx context.Context, dir, disk string) (space.Shortage, 
 	return last.shortage, nil
 }
 
+// withExamineTimeout leaves most of the operation's time to its other steps, even if the file system hangs.
 func withExamineTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, min(examineTimeout, retry.TimeLeft(ctx)/4))
 }
@@ -98,7 +100,8 @@ func (c config) soleDisk(m mounts.Mount) string {
 	return m.Source
 }
 
-// printShortage is the child's part of [Agent.examine].
+// printShortage is the part of [Agent.examine] that runs in a child process. It returns EIO if the file system or its
+// disk has failed, and otherwise prints the shortage of space.
 func printShortage(dir, disk string) error {
 	if answersWithEIO(dir) {
 		return unix.EIO
@@ -123,6 +126,7 @@ func answersWithEIO(dir string) bool {
 	return errors.Is(errors.Join(errs...), unix.EIO)
 }
 
+// readEntry reads the first entry of a directory. An empty directory is no error.
 func readEntry(dir string) error {
 	d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOATIME, 0) // a monitor must not cause a write
 	if err != nil {
@@ -140,11 +144,11 @@ func spaceWarning(shortage space.Shortage, t mounts.Table, m mounts.Mount) error
 	if m.ReadOnly() || !slices.Contains(localTypes, m.Type) {
 		return nil
 	}
-	return shortage.Warning(origin(t, m))
+	return shortage.Warning(rootMountPoint(t, m))
 }
 
-// origin returns the mount point of the whole file system, so that all its bind mounts give the same warning.
-func origin(t mounts.Table, m mounts.Mount) string {
+// rootMountPoint returns the mount point of the whole file system, so that all its bind mounts give the same warning.
+func rootMountPoint(t mounts.Table, m mounts.Mount) string {
 	for _, whole := range t {
 		if whole.Dev == m.Dev && whole.Root == "/" {
 			return whole.Point

@@ -24,24 +24,29 @@ const (
 	drainPoll     = 50 * time.Millisecond
 )
 
-// Drain prepares the planned stop of a virtual IP. Those of this machine's directors that cannot hand over hold back
-// new connections, and Drain waits for the connections in use. Call admit once the address has gone.
+// Drain prepares the planned stop of a virtual IP. It has each director that cannot hand its connections over hold
+// back new ones, and waits until the open ones are idle. dir has the control sockets of this machine's directors.
+//
+// Call admit once the address has gone. It makes those directors accept new connections again.
 func Drain(ctx context.Context, dir string, address netip.Addr) (admit func()) {
 	isPlanned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
 	ask := func(resource string, verb control.Verb) control.Status {
+		// The request outlasts ctx, because admit must work even after that has ended.
 		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
 		defer cancel()
 		request := control.Request{Do: verb, Address: address}
 		st, _ := control.Ask(asking, control.Socket(dir, resource), request) // empty on an error
 		return st
 	}
-	var holding []string
+	var holding []string // the directors that this call has made hold back connections
 	for _, resource := range control.Resources(dir) {
 		if !isPlanned() {
 			break
 		}
-		// If a director already holds back connections, an entrance resource has told it to, and has drained it.
-		if st := ask(resource, control.Show); st.Role == control.Active && !canHandOver(st) && !st.Holding {
+		st := ask(resource, control.Show)
+		wouldBreakConnections := st.Role == control.Active && !canHandOver(st)
+		// If a director already holds back connections, the agent "entrance" has told it to, and has drained it.
+		if wouldBreakConnections && !st.Holding {
 			ask(resource, control.Hold)
 			holding = append(holding, resource)
 		}

@@ -20,7 +20,8 @@ const (
 	gatewayResultLasts = 5 * time.Second
 )
 
-// Gateways remembers its last results. The zero value is ready, and safe for concurrent use.
+// Gateways probes the default routers, and remembers the last result for IPv4 and for IPv6.
+// The zero value is ready, and safe for concurrent use.
 type Gateways struct {
 	mu     sync.Mutex
 	byIsV6 map[bool]gatewayResult
@@ -44,18 +45,20 @@ func (g *Gateways) AreSilent(ctx context.Context, address netip.Addr) bool {
 	return g.byIsV6[address.Is6()].areSilent
 }
 
+// gatewaysAreSilent probes each default router. It returns true only if there is one, and every probe has timed out.
 func gatewaysAreSilent(ctx context.Context, address netip.Addr) (silent bool) {
 	routes, _ := mainTable(netquery.FamilyOf(address)).Defaults() // on an error, there is none
 	for _, r := range routes {
 		for _, hop := range r.Hops() {
 			link, err := netlink.LinkByIndex(hop.Device)
-			if err != nil || !hop.Gateway.IsValid() {
+			if err != nil || !hop.Gateway.IsValid() { // a route that cannot be probed may well work
 				return false
 			}
 			asking, cancel := context.WithTimeout(ctx, gatewayTimeout)
 			err = Resolve(asking, link.Attrs().Name, hop.Gateway.String())
 			cancel()
-			if silent = errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil; !silent {
+			silent = errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil // not the caller's deadline
+			if !silent {
 				return false
 			}
 		}

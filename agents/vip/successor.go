@@ -35,7 +35,7 @@ const (
 )
 
 // awaitSuccessor starts the wait for the next owner of an address that has just been removed from its device. It takes
-// over the collector waiting, which may be nil.
+// over waiting, the address's collector, which may be nil.
 //
 // A director (load balancer) that is also a backend keeps the address on lo, and gets all clients' packets until the
 // next director announces it. Until then, [drain.Handover] drops new connections, which that director would not know,
@@ -63,6 +63,7 @@ func (a *Agent) awaitSuccessor(c config, p attachPoint, waiting *collector) erro
 	} else {
 		waiting.collectAll()
 	}
+	// The rest runs in the background.
 	a.announcing.start(c.scoped(), func(ctx context.Context) {
 		defer a.cfg.Waiting.release(waiting)
 		ctx, cancel := context.WithTimeout(ctx, longestMove)
@@ -79,7 +80,9 @@ func (a *Agent) awaitSuccessor(c config, p attachPoint, waiting *collector) erro
 
 // expectsAnnouncement reports whether this process will hear the next owner announce the address.
 func (a *Agent) expectsAnnouncement(c config, p attachPoint) bool {
-	return !a.cfg.Alone && p.ethernet() && c.count > 0
+	isScript := a.cfg.Alone                  // its process ends with the operation
+	announces := p.ethernet() && c.count > 0 // the parameter arp_count
+	return !isScript && announces
 }
 
 // nextOwner returns the MAC address of the first host that claims the address and is no ARP proxy,
@@ -94,7 +97,7 @@ func (a *Agent) nextOwner(
 		if err != nil {
 			return nil
 		}
-		claimant := c.claimant(b, p, holders)
+		claimant := c.claimant(b, p, holders) // the MAC address of a host that says it has the address, or ""
 		isProxy := a.cfg.IsProxy != nil && a.cfg.IsProxy(c.ip, claimant)
 		if mac, err := net.ParseMAC(claimant); err == nil && !isProxy {
 			return mac

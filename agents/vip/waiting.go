@@ -34,15 +34,16 @@ const (
 	virtioHeader = 10
 )
 
-// Waiting has the collectors of a node. The zero value is ready, and safe for concurrent use.
+// Waiting has the collectors of a node, with the visitors that wait in them.
+// The zero value is ready, and safe for concurrent use.
 type Waiting struct {
 	mu        sync.Mutex
 	unclaimed map[netip.Addr]*collector // those that no stop has taken over
 	open      []*collector              // all, whether claimed or not
 }
 
-// Collect begins to collect the visitors of an address on this machine,
-// because they are being held back ahead of its stop.
+// Collect begins to collect the visitors of an address on this machine. Call it when new connections are being held
+// back ahead of the address's stop. The collector is closed after longestMove, unless somebody has taken it over.
 func (w *Waiting) Collect(ip netip.Addr) {
 	p, isHere, _ := config{ip: ip}.locate()
 	if !isHere {
@@ -73,7 +74,8 @@ func (w *Waiting) takeUnclaimed(ip netip.Addr) *collector {
 	return c
 }
 
-// claim returns the collector of an address, which the caller must release. It returns nil if there can be none.
+// claim takes over the unclaimed collector of an address, or opens a new one. The caller must release it.
+// It returns nil if there can be none.
 func (w *Waiting) claim(ip netip.Addr, p attachPoint) *collector {
 	if c := w.takeUnclaimed(ip); c != nil {
 		return c
@@ -107,8 +109,9 @@ func (w *Waiting) HasVisitors() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.open, func(c *collector) bool {
-		nextLength, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // 0 after an error
-		return nextLength > 0 || c.wasRead.Load()
+		nextPacketSize, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // 0 for an empty queue, and after an error
+		// Packets that have been read may still wait to be passed on, until the collector is released.
+		return nextPacketSize > 0 || c.wasRead.Load()
 	})
 }
 
@@ -171,7 +174,8 @@ func openCollector(ip netip.Addr, p attachPoint) (*collector, error) {
 // collectAll adds the packets of open connections, and datagrams. Call it once this machine no longer handles them.
 func (c *collector) collectAll() { _ = c.setFilter(c.forAddress()) } // the old filter stays after an error
 
-// require is the part of a filter that drops a packet unless load yields value.
+// require is the part of a filter that drops a packet unless load yields value. If they are equal, the jump skips the
+// instruction "return 0", which is what drops a packet.
 func require(value uint32, load ...bpf.Instruction) []bpf.Instruction {
 	return append(load, bpf.JumpIf{Val: value, SkipTrue: 1}, bpf.RetConstant{})
 }
@@ -226,18 +230,18 @@ func (c *collector) takeQueued() map[uint16][][]byte {
 	seen := map[attempt]bool{}
 	end := time.Now().Add(probeTimeout)
 	for size := 0; size < 2*maxCollected; { // the bound ends the loop under a flood
-		b, _ := c.receive(end, buf)
-		if b == nil {
+		packet, _ := c.receive(end, buf)
+		if packet == nil {
 			break
 		}
 		c.wasRead.Store(true)
-		size += len(b)
-		a, opens := attemptIn(b, c.ip) // unless it opens a connection, its port is notAnAttempt
+		size += len(packet)
+		a, opens := attemptIn(packet, c.ip) // unless it opens a connection, its port is notAnAttempt
 		if opens && seen[a] {
 			continue
 		}
 		seen[a] = true
-		byPort[a.port] = append(byPort[a.port], slices.Clone(b))
+		byPort[a.port] = append(byPort[a.port], slices.Clone(packet))
 	}
 	return byPort
 }
@@ -251,16 +255,17 @@ type attempt struct {
 
 // attemptIn reports whether a collected frame opens a TCP connection to an address.
 func attemptIn(collected []byte, ip netip.Addr) (attempt, bool) {
-	l, size := layoutOf(ip), uint32(ip.BitLen()/8)
+	l, addressSize := layoutOf(ip), uint32(ip.BitLen()/8)
 	if len(collected) <= int(virtioHeader+l.tcpAt+flagsAt) {
 		return attempt{}, false
 	}
 	b := collected[virtioHeader:]
-	source, _ := netip.AddrFromSlice(b[l.addressAt-size : l.addressAt])
-	target, _ := netip.AddrFromSlice(b[l.addressAt : l.addressAt+size])
+	source, _ := netip.AddrFromSlice(b[l.addressAt-addressSize : l.addressAt])
+	target, _ := netip.AddrFromSlice(b[l.addressAt : l.addressAt+addressSize])
 	tcp := b[l.tcpAt:]
 	isTCP := uint32(binary.BigEndian.Uint16(b[etherTypeAt:])) == l.etherType && b[l.protocolAt] == unix.IPPROTO_TCP
-	if !isTCP || target != ip || tcp[flagsAt]&(flagSYN|flagACK) != flagSYN {
+	isSYNWithoutACK := tcp[flagsAt]&(flagSYN|flagACK) == flagSYN
+	if !isTCP || target != ip || !isSYNWithoutACK {
 		return attempt{}, false
 	}
 	return attempt{

@@ -8,8 +8,9 @@ import (
 	"systole/agents/internal/retry"
 )
 
-// This file recognises an inert server: one that is suspended or deadlocked. Two samples do not prove that it stays so, and
-// justify no restart. But they are enough to move an address to a copy that answers.
+// This file recognises an inert server: one that is suspended or deadlocked. Two samples of its threads and
+// sockets do not prove that it stays so, and justify no restart. But they are enough to move a virtual IP to an
+// instance that answers.
 
 const (
 	inertSamples = 2
@@ -32,8 +33,10 @@ func IsInert(ctx context.Context, address string) bool {
 
 // isInert reports whether no thread has wanted to run, and no sample has shown a reason to wait.
 func (e evidence) isInert() bool {
-	waits := slices.Max(e.shown[:frozen]) > 0
-	return len(e.cpu) == 0 && !waits && !e.mayAnswer
+	// Each finding before frozen is a reason to wait for the server, such as slow storage or a busy backend.
+	hasReasonToWait := slices.Max(e.shown[:frozen]) > 0
+	hasWantedToRun := len(e.cpu) > 0
+	return !hasWantedToRun && !hasReasonToWait && !e.mayAnswer
 }
 
 // mayAnswer reports whether a server that does not run at this moment may still be at work: a worker has a request in hand, or
@@ -42,6 +45,7 @@ func (s sample) mayAnswer() bool {
 	return len(s.processes) == 0 || s.atWork(Pool) || s.has(inSocket)
 }
 
+// announceInert notifies the other instances that this one is inert, so that a virtual IP can leave it.
 func (r *round) announceInert(ctx context.Context) {
 	if r.AnnounceInert == nil {
 		return

@@ -10,16 +10,19 @@ import (
 // ErrBusy means that a server has not answered, but was seen to serve other clients.
 var ErrBusy = errors.New("it is busy with other clients")
 
-// Visit sends one request to the server at a local HOST:PORT, for a caller that is no monitor and keeps its own history. It
-// returns the request's result, [ErrBusy], or an error that says what the silent server is doing.
-func Visit(ctx context.Context, address string, length time.Duration, ask Question) error {
-	r := round{Server: Server{Address: address}, about: page, length: length}
+// Visit sends one request to the server at a local HOST:PORT, and samples the server's threads and sockets while it
+// waits for the answer. Unlike a monitor's check, it remembers nothing: the caller keeps its own history.
+//
+// It returns the result of ask. Without an answer in time, it returns [ErrBusy], or an error that says what the server
+// is doing.
+func Visit(ctx context.Context, address string, timeout time.Duration, ask Question) error {
+	r := round{Server: Server{Address: address}, about: page, length: timeout}
 	r.sampler.Server = r.Server
 	switch err := r.await(ctx, ask); {
-	case !errors.Is(err, errSilent):
+	case !errors.Is(err, errSilent): // ask has returned, or ctx has ended
 		return err
 	case r.seen.finding() == serving:
 		return ErrBusy
 	}
-	return fmt.Errorf("no answer within %v, and %s", length, r.seen.finding().describe(r.seen.backend))
+	return fmt.Errorf("no answer within %v, and %s", timeout, r.seen.finding().describe(r.seen.backend))
 }

@@ -8,8 +8,10 @@ import (
 	"systole/agents/internal/hangcheck"
 )
 
-// Visit requests a page, and judges it as a front page, for a caller that keeps its own history. Only that can tell whether a
-// refusal is meant, so any is an error, except for a request for a password.
+// Visit requests a page, and returns an error unless it would do as a site's front page.
+//
+// Every status from 400 on is an error, even 403, because only the caller's history of earlier results can show that a
+// refusal is intended. There are two exceptions: 401 asks for a password, and 429 gives [hangcheck.ErrBusy].
 func (s Site) Visit(ctx context.Context, path string) (Page, error) {
 	page, err := s.Get(ctx, path)
 	switch {

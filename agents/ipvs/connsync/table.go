@@ -34,15 +34,17 @@ const (
 // Pace is the pause after each burst of messages. A busy receiver loses those that come too fast.
 type Pace time.Duration
 
+// The paces.
 const (
-	Hurried Pace = Pace(2 * time.Millisecond)  // while visitors wait: about 400,000 connections a second
+	Hurried Pace = Pace(2 * time.Millisecond)  // while clients wait: about 400,000 connections a second
 	Careful Pace = Pace(50 * time.Millisecond) // about 18,000
 )
 
 // RequestTable asks the active director for its connections.
 func (s *Socket) RequestTable() {
 	for range requestTries {
-		if s.write(0, []byte(tableRequest)) != nil {
+		const connectionCount = 0 // a request carries text instead
+		if s.write(connectionCount, []byte(tableRequest)) != nil {
 			return
 		}
 		time.Sleep(sendEvery)
@@ -120,7 +122,7 @@ type routes map[netip.Addr][]route
 
 func routesOf(services []table.Entry) routes {
 	all := routes{}
-	for _, hasMark := range []bool{false, true} {
+	for _, hasMark := range []bool{false, true} { // two passes put the firewall marks last
 		for _, e := range services {
 			if e.IsMark() != hasMark {
 				continue
@@ -162,7 +164,7 @@ const (
 	stateAssured = 1      // the state of a template that has had an established connection
 )
 
-// entryHeader precedes the three addresses of a connection.
+// entryHeader precedes the three addresses of a connection in a message. Its layout is the kernel's.
 type entryHeader struct {
 	IsIPv6                              bool
 	Protocol                            uint8
@@ -185,6 +187,7 @@ func (all routes) encode(c table.Connection) []byte {
 		return nil
 	}
 	r := candidates[i]
+	// The lowest bits of the flags are the forwarding method.
 	flags, state := uint32(r.forward), slices.Index(states[c.Protocol], c.State)
 	switch isTemplate := c.Client.Port() == 0; {
 	case isTemplate:

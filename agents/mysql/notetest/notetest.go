@@ -1,4 +1,5 @@
 // Package notetest lets tests outside the agent read the notes in which its instances record their replication.
+// A note is a node attribute, such as "replica term=3 nonce=ab12 gen=4 state=in".
 package notetest
 
 import (
@@ -16,8 +17,11 @@ func HasCaughtUp(texts map[string]string) (_ bool, err error) {
 		}
 	}
 	_, primary, _ := lineage.Latest(notes)
-	return slices.ContainsFunc(primary.With, func(m lineage.Member) bool {
+	members := primary.With // the replicas that may acknowledge its commits
+	return slices.ContainsFunc(members, func(m lineage.Member) bool {
 		replica := notes[m.Node]
-		return replica.Is(primary.Term, primary.Nonce) && replica.Gen == m.Gen && replica.State == lineage.StateIn
+		followsThisPrimary := replica.Is(primary.Term, primary.Nonce)
+		isCurrentMembership := replica.Gen == m.Gen // not one from before it left and joined again
+		return followsThisPrimary && isCurrentMembership && replica.State == lineage.StateIn
 	}), nil
 }

@@ -19,9 +19,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file asks a database on this machine whether it has room for another client. Both kinds keep their last connections for
-// administrators, and tell others only after a login that none is left. So it logs in through the server's socket as the
-// distributions' own scripts do, which needs no password and leaves no failed login in the log.
+// This file asks a database on this machine whether it has room for another client. PostgreSQL and MySQL keep their
+// last connections for administrators, and tell others only after a login that none is left. So the check logs in
+// through the server's Unix socket, as the distributions' own scripts do. That needs no password, and leaves no failed
+// login in the log.
 
 var (
 	// postgresSockets is the directory of PostgreSQL's sockets. /tmp is left out, because anybody can put one there.
@@ -29,7 +30,9 @@ var (
 	mysqlSockets    = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock"}
 )
 
+// askPostgreSQL returns nil if the server with this port would admit a client from another host.
 func askPostgreSQL(ctx context.Context, port uint16) error {
+	// The result is the lesser of two counts: the free connections, and the databases that allow any.
 	// The query has no result if no other host may log in, which a login through the socket would not show.
 	const freeConnections = `SELECT least(current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
 		- coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'),
@@ -57,6 +60,7 @@ func askPostgreSQL(ctx context.Context, port uint16) error {
 	return err
 }
 
+// askMySQL returns nil if the server with this port has a free connection. It uses the first socket that exists.
 func askMySQL(ctx context.Context, port uint16) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil { // the driver trusts the length of the server's packets
@@ -80,7 +84,8 @@ func askMySQL(ctx context.Context, port uint16) (err error) {
 	return errors.New("the server has no socket at " + mysqlSockets[0])
 }
 
-// requireRoom runs a query for the number of connections that are left for ordinary clients.
+// requireRoom runs a query for the number of connections that are left for ordinary clients,
+// and returns an error if there is none.
 func requireRoom(ctx context.Context, connector driver.Connector, query string) error {
 	db := sql.OpenDB(connector)
 	defer db.Close()
@@ -105,6 +110,7 @@ func (d ownerDialer) DialTimeout(_, _ string, _ time.Duration) (net.Conn, error)
 	return d.Dial("", "")
 }
 
+// Dial ignores the driver's address. It connects from a thread of its own, whose effective user is the socket's owner.
 func (d ownerDialer) Dial(_, _ string) (conn net.Conn, err error) {
 	done := make(chan struct{})
 	go func() {

@@ -35,9 +35,9 @@ const (
 type Request struct {
 	Protocol Protocol
 	Port     uint16
-	// Name is that of the site. Without one, the server's default site answers.
+	// Name is the site's host name. Without one, the server's default site answers.
 	Name string
-	Path string
+	Path string // of a web page
 }
 
 // IsPage reports whether the request is for a web page.
@@ -46,8 +46,9 @@ func (r Request) IsPage() bool { return r.Protocol == HTTP || r.Protocol == HTTP
 // URL returns the request as a client of an address would write it.
 func (r Request) URL(address netip.Addr) string {
 	host := net.JoinHostPort(cmp.Or(r.Name, address.String()), strconv.Itoa(int(r.Port)))
-	if isUsualPort := r.Protocol == HTTP && r.Port == 80 || r.Protocol == HTTPS && r.Port == 443; isUsualPort {
-		host = host[:len(host)-len(fmt.Sprint(":", r.Port))]
+	isDefaultForHTTP, isDefaultForHTTPS := r.Protocol == HTTP && r.Port == 80, r.Protocol == HTTPS && r.Port == 443
+	if isDefaultForHTTP || isDefaultForHTTPS {
+		host = host[:len(host)-len(fmt.Sprint(":", r.Port))] // an IPv6 address keeps its brackets
 	}
 	return string(r.Protocol) + "://" + host + r.Path
 }
@@ -70,7 +71,7 @@ const (
 	answerTimeout = 15 * time.Second
 	// A wrong answer is asked for again, so that neither a restart of the application nor a queue that overflows now and then
 	// counts. A slow request is never repeated: the server goes on working at it.
-	tries      = 3
+	maxTries   = 3
 	retryPause = 750 * time.Millisecond
 	// TryWithin bounds a call of [Request.Try].
 	TryWithin = answerTimeout + 2*time.Second
@@ -89,7 +90,8 @@ func (r Request) Try(ctx context.Context, address netip.Addr) (result Result) {
 	err := hangcheck.Visit(ctx, at.String(), answerTimeout, func(ctx context.Context) (err error) {
 		for try, began := 1, time.Now(); ; try++ {
 			result.Certificate, err = r.send(ctx, at)
-			if err == nil || try == tries || time.Since(began) > tries*retryPause || !retry.Sleep(ctx, retryPause) {
+			isLastTry, wasSlow := try == maxTries, time.Since(began) > maxTries*retryPause
+			if err == nil || isLastTry || wasSlow || !retry.Sleep(ctx, retryPause) {
 				return err
 			}
 		}
@@ -101,6 +103,7 @@ func (r Request) Try(ctx context.Context, address netip.Addr) (result Result) {
 	return result
 }
 
+// send makes one attempt. For HTTPS, it returns the server's certificate even if the page is faulty.
 func (r Request) send(ctx context.Context, at netip.AddrPort) (*Certificate, error) {
 	switch r.Protocol {
 	case PostgreSQL:

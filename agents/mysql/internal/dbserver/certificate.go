@@ -24,15 +24,19 @@ import (
 // the server read.
 const CertificateFile = "systole-replication.pem"
 
-// ProvideCertificate adds a certificate to s.CloneArgs, unless the server makes its own, or the settings name one or turn TLS
-// off. The data directory must have a database already. After an error, the server can still be started without TLS.
+// ProvideCertificate adds a certificate to the server's options for replication (s.CloneArgs), unless the server makes
+// its own, or the settings name one or turn TLS off. The data directory must have a database already. After an error,
+// the server can still be started without TLS.
 func (s *Server) ProvideCertificate(ctx context.Context, set optionfile.Settings) error {
 	if set["ssl-cert"] != "" || set["ssl-key"] != "" || forbidsTLS(set) {
 		return nil
 	}
 	d, version, err := s.Version(ctx)
-	if err != nil || slices.Compare(version[:], dialect.Traits[d].MakesCertificateSince[:]) >= 0 {
+	if err != nil {
 		return err
+	}
+	if makesItsOwn := slices.Compare(version[:], dialect.Traits[d].MakesCertificateSince[:]) >= 0; makesItsOwn {
+		return nil
 	}
 	owner, err := s.Owner()
 	if err != nil {

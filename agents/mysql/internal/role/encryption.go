@@ -11,17 +11,19 @@ import (
 
 // This file moves replication that runs in plain text, as releases up to 1.4.0 have set it up, to TLS.
 
-// turnToTLS reconnects a working replica with TLS, if it is configured without, and the primary at its source offers TLS.
-func (o *Operation) turnToTLS(ctx context.Context, c *session.Session, now session.Replication) error {
-	if now.TLS || !now.Connected {
+// turnToTLS reconnects a replica with TLS, if it is connected without, and its primary offers TLS.
+// status is the replica's present state of replication.
+func (o *Operation) turnToTLS(ctx context.Context, c *session.Session, status session.Replication) error {
+	if status.TLS || !status.Connected {
 		return nil
 	}
 	ask, cancel := context.WithTimeout(ctx, timing.ShortWait) // a primary that has just died must not hold up the monitor
 	defer cancel()
-	if offered, _ := o.peers.OffersTLS(ask, now.Source); !offered || inLongTransaction(ctx, c, now) {
+	if offered, _ := o.peers.OffersTLS(ask, status.Source); !offered || inLongTransaction(ctx, c, status) {
 		return nil // the next monitor asks again
 	}
-	// The change discards what was received but not applied. The replica fetches that again, and goes on confirming commits.
+	// The change discards what was received but not applied. So first record that this replica may lack writes.
+	// It fetches them again, and goes on acknowledging commits.
 	if err := o.downgradeToAcking(ctx); err != nil {
 		return err
 	}
@@ -39,7 +41,7 @@ func (o *Operation) turnToTLS(ctx context.Context, c *session.Session, now sessi
 // checkEncryption warns if this primary offers no TLS. A server reads its certificate only when it starts, and the agent
 // interrupts no clients for that.
 func (o *Operation) checkEncryption(ctx context.Context) error {
-	if o.primary.Single {
+	if o.primary.Single { // there is no replica, and so nothing to encrypt
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timing.QueryTimeout)

@@ -23,12 +23,12 @@ import (
 // bootFiles are the files in /etc from which distributions load the firewall.
 var bootFiles = []string{"nftables.conf", "sysconfig/nftables.conf", "iptables/rules.v4", "iptables/rules.v6", "sysconfig/iptables", "sysconfig/ip6tables"}
 
-// CleanSaved takes our rules out of the firewall that is loaded at boot, and returns the paths at which it has kept the
-// files as they were. Its error names the files that still have our rules.
+// CleanSaved takes our rules out of the firewall that is loaded at boot. etc is the directory /etc. It keeps a copy of
+// each file that it changes, and returns the paths of the copies. Its error names the files that still have our rules.
 func CleanSaved(etc string) (copies []string, err error) {
 	for file := range savedFiles(etc) {
 		rest, name, failure := withoutOurs(file.text)
-		if name == "" {
+		if name == "" { // the file has no table or chain of ours
 			continue
 		}
 		if failure == nil {
@@ -51,6 +51,7 @@ type savedFile struct {
 	included bool // another file includes it
 }
 
+// warning tells the administrator that the file has the table or chain with this name.
 func (f savedFile) warning(name string) error {
 	return fmt.Errorf("%s contains %s, so it may fail to load at boot or bring back outdated rules: "+
 		"delete Systole's rules from that file", f.path, name)
@@ -135,7 +136,7 @@ func savedFiles(etc string) iter.Seq[savedFile] {
 			if err != nil || slices.Contains(seen, file.path) {
 				continue
 			}
-			file.included = i >= len(bootFiles)
+			file.included = i >= len(bootFiles) // the queue begins with the bootFiles, and grows by what they include
 			seen, queue = append(seen, file.path), append(queue, includedBy(file.text, etc)...)
 			if !yield(file) {
 				return
@@ -159,7 +160,7 @@ func readSaved(path string) (f savedFile, err error) {
 	return f, err
 }
 
-var include = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\s*include\s+"([^"]+)"`) })
+var includeLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\s*include\s+"([^"]+)"`) })
 
 // includedBy returns the files that a text includes. As in nft, a wildcard matches no hidden file.
 func includedBy(text, etc string) (files []string) {
@@ -167,7 +168,7 @@ func includedBy(text, etc string) (files []string) {
 		return nil
 	}
 	isHidden := func(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
-	for _, line := range include().FindAllStringSubmatch(text, -1) {
+	for _, line := range includeLine().FindAllStringSubmatch(text, -1) {
 		pattern := line[1]
 		if !filepath.IsAbs(pattern) {
 			pattern = filepath.Join(etc, pattern)

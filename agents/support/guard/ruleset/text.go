@@ -13,7 +13,8 @@ import (
 
 // This file takes our rules out of the text of a saved firewall. Every other byte stays as it is. It does no I/O.
 
-// The names that packages guard and fullnat give. An administrator's own table may well begin with "systole-" too.
+// These match the nftables tables and the iptables chains that the packages guard and fullnat create. The prefix alone
+// would not do, because an administrator's own table may well begin with "systole-" too.
 var (
 	ourTable = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^systole-(guard-.+|fullnat-.+|selftest)$`) })
 	ourChain = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bSYSTOLE-FULLNAT-[0-9A-F]+\b`) })
@@ -40,6 +41,7 @@ var (
 	})
 )
 
+// withoutOurChains removes our chains from the output of iptables-save. It fails if another rule refers to one.
 func withoutOurChains(text string) (string, error) {
 	var rest strings.Builder
 	for line := range strings.Lines(text) {
@@ -54,8 +56,9 @@ func withoutOurChains(text string) (string, error) {
 	return rest.String(), nil
 }
 
-// withoutOurTables removes each block "table FAMILY NAME { … }" whose name is ours.
-func withoutOurTables(text string) (_, first string, _ error) {
+// withoutOurTables removes each block "table FAMILY NAME { … }" whose name is ours. Its results are those of
+// [withoutOurs].
+func withoutOurTables(text string) (_, firstTable string, _ error) {
 	var (
 		rest      strings.Builder
 		copied    int      // the text before this offset is in rest, or is removed
@@ -70,19 +73,20 @@ func withoutOurTables(text string) (_, first string, _ error) {
 		case token == "{" && depth == 0:
 			removing = len(statement) == 3 && statement[0] == "table" && ourTable().MatchString(statement[2])
 			if removing {
-				first, statement = cmp.Or(first, statement[2]), nil
+				firstTable, statement = cmp.Or(firstTable, statement[2]), nil
 			}
 			depth++
 		case token == "{":
 			depth++
 		case token == "}":
-			if depth--; depth == 0 && removing {
+			depth--
+			if depth == 0 && removing {
 				from, to := wholeLines(text, begin, at+1)
 				rest.WriteString(text[copied:max(from, copied)])
 				copied, removing = to, false
 			}
 		case depth > 0: // inside a block, only braces matter
-		case token == "\n", token == ";":
+		case token == "\n", token == ";": // the end of a statement
 			if i := slices.IndexFunc(statement, ourTable().MatchString); i >= 0 {
 				mentioned = statement[i]
 			}
@@ -95,14 +99,14 @@ func withoutOurTables(text string) (_, first string, _ error) {
 		}
 	}
 	switch {
-	case first == "":
+	case firstTable == "":
 		return text, "", nil
 	case depth != 0:
-		return "", first, errors.New("its braces do not match")
+		return "", firstTable, errors.New("its braces do not match")
 	case mentioned != "":
-		return "", first, fmt.Errorf("another command refers to %s", mentioned)
+		return "", firstTable, fmt.Errorf("another command refers to %s", mentioned)
 	}
-	return rest.String() + text[copied:], first, nil
+	return rest.String() + text[copied:], firstTable, nil
 }
 
 // nftToken matches a comment, a quoted string, a separator or a word.
