@@ -13,6 +13,7 @@ import (
 
 // This file connects the daemon to the gate that keeps nodes of old releases out (crm/consensus/releasegate).
 
+// askRelease asks a node which release of Systole it runs.
 func (d *daemon) askRelease(ctx context.Context, node string) (string, error) {
 	return d.gossip.AskVersion(ctx, node, d.fabric.Peer(node).Addr())
 }

@@ -10,7 +10,10 @@ import (
 	"systole/crm/service/templatejob"
 )
 
-// templateJobs returns the service that lets crm template on another machine work on this one.
+// This file connects the daemon to template jobs: the steps that "crm template", run on another machine, has this node
+// carry out when it sets up or changes a site.
+
+// templateJobs returns the service that runs those jobs.
 func (d *daemon) templateJobs() *templatejob.Server {
 	self, _ := os.Executable() // a job reports that error
 	env := []string{
@@ -25,13 +28,15 @@ func (d *daemon) templateJobs() *templatejob.Server {
 	}
 }
 
-// takeInSites has the cluster store the values of sites that an earlier release has set up.
+// takeInSites has the cluster store the template values of sites that an earlier release has set up. Releases up to
+// 1.4.0 kept them only on the sites' machines.
 func (d *daemon) takeInSites(ctx context.Context) {
-	d.jobs.TakeInSites(ctx, func() *cib.CIB {
+	currentCIB := func() *cib.CIB {
 		if d.node.LeaseRemaining() <= 0 { // without a lease, the log may not have been replayed yet
 			return nil
 		}
 		d.node.CatchUp(ctx)
 		return d.node.CIB()
-	}, d.log)
+	}
+	d.jobs.TakeInSites(ctx, currentCIB, d.log)
 }
