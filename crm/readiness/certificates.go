@@ -13,7 +13,7 @@ type Validity struct {
 	From, Till time.Time
 	// ClientsGetIt is true if it is known to be in use. Otherwise it may be that of a retired site, and is no outage.
 	ClientsGetIt bool
-	// OtherName is what it is for, if that is no longer the name that clients ask for.
+	// OtherName is the host name in the certificate, if that is no longer the name that clients ask for; otherwise "".
 	OtherName string
 }
 
@@ -23,7 +23,9 @@ const expiryNotice = 14 * 24 * time.Hour
 // IsValidAt reports whether clients accept the certificate at some time.
 func (v Validity) IsValidAt(now time.Time) bool { return !now.Before(v.From) && !now.After(v.Till) }
 
-// JudgeCertificates returns the finding of the kind [Certificate]. unnamed are the ports with TLS at which no name is known.
+// JudgeCertificates returns the finding of the kind [Certificate]. The first certificate that clients reject makes it
+// [Faulty]. Otherwise the first one that ends soon, or is invalid but may be unused, makes it [Expiring].
+// unnamed are the ports with TLS for which no host name is known, so that the right certificate cannot be requested.
 func (a Address) JudgeCertificates(all []Validity, unnamed []Port, now time.Time) Finding {
 	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node, Verdict: Passed}
 	if all == nil && unnamed != nil {

@@ -12,7 +12,8 @@ import (
 	"systole/resources"
 )
 
-// This file reads what the agent drbd says about the disks of each mirror, and words what follows for a move or a takeover.
+// This file reads the state of each mirror (a disk that DRBD replicates between nodes) from the node attributes that
+// the agent drbd sets. From that it derives which moves must be refused, and what a takeover would lose.
 
 // Mirror is a DRBD resource of the cluster.
 type Mirror struct {
@@ -22,15 +23,17 @@ type Mirror struct {
 	Disks            []Disk // of the nodes on which it runs
 }
 
-// Disk is one node's side of a mirror. See [resources.MirrorFact] for Unverified and Apart.
+// Disk is one node's side of a mirror.
 type Disk struct {
 	Node     string
 	Promoted bool
-	HasScore bool
+	HasScore bool // the agent has set a promotion score
 	// InSync is true if the disk is up to date and connected. Syncing is true if only its peer has all the data.
 	InSync, Syncing bool
-	Unverified      bool
-	Apart           time.Time
+	// Unverified is true if the disk has returned without a clean stop, and has not been compared with its peer since.
+	Unverified bool
+	// Apart is the time since which the disk may lack its peer's writes; zero if there is none.
+	Apart time.Time
 }
 
 // Mirrors returns the mirrors that run on some node.
@@ -47,12 +50,12 @@ func (c *Cluster) Mirrors() (all []Mirror) {
 			m.Holder = pair.Holder(c.s.Source.Child("configuration"), m.Name, m.Clone)
 			all = append(all, m)
 		}
-		all[at].add(&c.s.Nodes[r.Active[0]], r.Role == status.RolePromoted, c.ev.Params(r.Index, r.Active[0]))
+		all[at].addDisk(&c.s.Nodes[r.Active[0]], r.Role == status.RolePromoted, c.ev.Params(r.Index, r.Active[0]))
 	}
 	return all
 }
 
-func (m *Mirror) add(n *status.Node, promoted bool, params map[string]string) {
+func (m *Mirror) addDisk(n *status.Node, promoted bool, params map[string]string) {
 	text := n.Attributes[m.ScoreAttribute()]
 	points, _ := score.Parse(text)
 	syncing, inSync := scoresOf(params)
@@ -112,7 +115,8 @@ func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST
 // TakeoverNotes says for each mirror what it costs to go on without a node that has been confirmed off.
 func (c *Cluster) TakeoverNotes(gone string) (notes []string) {
 	for _, m := range c.Mirrors() {
-		if !slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Node == gone }) && slices.ContainsFunc(m.Disks, isPromoted) {
+		hasDiskThere := slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Node == gone })
+		if isUnaffected := !hasDiskThere && slices.ContainsFunc(m.Disks, isPromoted); isUnaffected {
 			continue
 		}
 		for _, d := range m.Disks {
@@ -152,15 +156,15 @@ func (c *Cluster) MirrorBlockers(m Move, destinations []Destination) (all []Bloc
 				return to.Node == d.Node && c.needs(to.Resource, mirror.Primitive)
 			})
 			isTarget := isSentHere || slices.Contains(m.Starts[d.Node], mirror.Primitive)
-			losesSource := !slices.ContainsFunc(mirror.Disks, func(other Disk) bool {
+			keepsSource := slices.ContainsFunc(mirror.Disks, func(other Disk) bool {
 				return !other.Syncing && !slices.Contains(m.Stops[other.Node], mirror.Primitive)
 			})
 			flaw := ""
 			switch {
-			case !isTarget, d.Promoted:
+			case !isTarget, d.Promoted: // the move does not promote this disk
 			case d.Unverified:
 				flaw = "may be stale, and has yet to be compared with its peer"
-			case d.Syncing && losesSource:
+			case d.Syncing && !keepsSource:
 				flaw = "has not caught up yet"
 			}
 			if flaw != "" {

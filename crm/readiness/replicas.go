@@ -43,8 +43,9 @@ func (c *Cluster) Backlogs(node string) (all []Backlog) {
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
 		isReplicated := r.Kind == model.Primitive && r.Promotable && (isRunningMirror(r) || isDatabase(agentOf(r)))
-		isSeen := slices.ContainsFunc(all, func(b Backlog) bool { return b.Resource == r.BaseID })
-		if !isReplicated || !r.Managed || !r.IsActive() || r.Active[0] == n.Index || isSeen {
+		runsElsewhere := r.IsActive() && r.Active[0] != n.Index
+		isListed := slices.ContainsFunc(all, func(b Backlog) bool { return b.Resource == r.BaseID })
+		if !isReplicated || !r.Managed || !runsElsewhere || isListed {
 			continue
 		}
 		if b, isBehind := c.backlog(r, n); isBehind {
@@ -59,9 +60,10 @@ func (c *Cluster) backlog(source *status.Resource, n *status.Node) (b Backlog, i
 	b = Backlog{Resource: source.BaseID}
 	at := slices.IndexFunc(n.Active, func(i status.ResID) bool { return c.s.Resources[i].BaseID == source.BaseID })
 	if at < 0 || c.s.Resources[n.Active[at]].Failed {
-		failures, _ := c.ev.FailCount(source.Index, n.Index, true, false, nil)
+		const ignoreExpired, includeFillers = true, false
+		failures, _ := c.ev.FailCount(source.Index, n.Index, ignoreExpired, includeFillers, nil)
 		b.Reason, b.Prospect = "it has failed there", Hopeless
-		return b, failures > 0
+		return b, failures > 0 // an instance that is absent without a failure is not waited for
 	}
 	own := &c.s.Resources[n.Active[at]]
 	if own.Role == status.RolePromoted {
@@ -73,7 +75,8 @@ func (c *Cluster) backlog(source *status.Resource, n *status.Node) (b Backlog, i
 	} else if source.Role == status.RolePromoted {
 		lag, err := strconv.Atoi(n.Attributes[own.BaseID+"-lag"])
 		b.Reason = fmt.Sprintf("it is %d s behind the primary", lag)
-		isBehind = warning.Exists() || err == nil && lag > toleratedLag
+		lagsTooMuch := err == nil && lag > toleratedLag
+		isBehind = warning.Exists() || lagsTooMuch
 	}
 	b.Reason = cmp.Or(warning.Reason(), b.Reason)
 	if warning.NeedsPerson() {
@@ -88,7 +91,8 @@ func (c *Cluster) diskBacklog(own *status.Resource, n *status.Node, isDegraded b
 	m := mirrors[slices.IndexFunc(mirrors, func(m Mirror) bool { return m.Primitive == own.BaseID })]
 	d := m.Disks[slices.IndexFunc(m.Disks, func(d Disk) bool { return d.Node == n.Name })]
 	b = Backlog{Resource: own.BaseID, Mirror: m.Name, Reason: "its disk cannot be promoted yet"}
-	if d.Syncing || d.Unverified && d.Apart.IsZero() {
+	awaitsComparison := d.Unverified && d.Apart.IsZero()
+	if d.Syncing || awaitsComparison {
 		b.Prospect = Copying
 	}
 	params := c.ev.Params(own.Index, n.Index)
@@ -98,8 +102,8 @@ func (c *Cluster) diskBacklog(own *status.Resource, n *status.Node, isDegraded b
 	return b, !d.InSync || d.Unverified || !m.MayPromote(d)
 }
 
-// monitorWarning returns the result of a monitor by which an instance could not take over; the zero value if there
-// is none.
+// monitorWarning returns the monitor result which says that an instance runs, but could not take over. It returns the
+// zero value if there is none.
 func monitorWarning(r *status.Resource, n *status.Node) (warning command.Operation) {
 	for op := range command.ReadRecord(n.State).History(r.HistoryName()).Monitors() {
 		if op.Degraded() && op.Impact() != resources.ImpactAdvisory {

@@ -9,7 +9,9 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file judges the real requests to a virtual IP, and the faults of the machine that has it. An open port proves nothing.
+// This file judges whether a virtual IP really serves its clients. An open port does not prove that, so the checks
+// also send real requests, such as for a web page or a database login; the result of one is a [Visit]. Faults of the
+// machine that only clients from outside would meet, such as a missing default route, are judged here too.
 
 // ClientPage is the meta attribute that names the pages at a virtual IP.
 const ClientPage = "client-page"
@@ -43,7 +45,7 @@ func isPathOrWebURL(u *url.URL) bool {
 // PageAttribute returns the node attribute that is "fail" on a node whose pages fail at a virtual IP, while another node's work.
 func PageAttribute(vip string) string { return vip + "-page" }
 
-// Visit is the last result of a real request, with its history.
+// Visit is the last result of a real request to a virtual IP, with its history.
 type Visit struct {
 	URL string
 	// Named is true if it asks for a site by name. IsPage is false for a database.
@@ -59,7 +61,7 @@ type Visit struct {
 // Fails reports whether a request that used to work does not.
 func (v Visit) Fails() bool { return v.HasWorked && v.Fault != "" }
 
-// IsOutage reports whether it has done so twice in a row.
+// IsOutage reports whether a request that used to work has failed twice in a row.
 func (v Visit) IsOutage() bool { return v.Fails() && v.Lasts }
 
 func visitsOf(seen []Observation) (all []Visit) {
@@ -69,7 +71,8 @@ func visitsOf(seen []Observation) (all []Visit) {
 	return all
 }
 
-// provesService reports whether more than an open port was seen. If the server has named sites, its default site stands for none.
+// provesService reports whether a real request has been answered, and not only a port found open. If the server has
+// named sites, one of them must work: its default site proves nothing about them.
 func provesService(served []Observation) bool {
 	visits := visitsOf(served)
 	hasNames := slices.ContainsFunc(visits, func(v Visit) bool { return v.Named })
@@ -115,7 +118,8 @@ type Host struct {
 	LacksRoute bool
 	// StandbyHasRoute is true if a standby has one now.
 	StandbyHasRoute bool
-	// ClosedPorts is the finding that its firewall was closed when it was a standby, unless another node has probed it since.
+	// ClosedPorts is the text of the finding that its firewall blocked the client ports when it was a standby. It is ""
+	// if there was no such finding, or if another node has probed the machine since.
 	ClosedPorts string
 	// HasClients is true if it has been seen to answer another host since such a fault was found.
 	HasClients bool
@@ -129,13 +133,13 @@ func (a Address) JudgeHost(f Finding, h Host) Finding {
 	noRoute := Finding{Key: f.Key, Node: f.Node, Remedy: "Restore the default route on " + a.Node + "."}
 	const routeText = "%s has no default route that works, so clients in other networks get no answer"
 	switch {
-	case f.Verdict == Faulty:
+	case f.Verdict == Faulty: // the outage that is already known stays the finding
 	case h.LacksRoute && !h.HasClients:
 		return noRoute.With(Faulty, fmt.Sprintf(routeText, a.Node))
 	case h.ClosedPorts != "" && !h.HasClients:
 		closed := Finding{Key: f.Key, Node: f.Node, Confirmed: true, Remedy: "Open the clients' ports in the firewall on " + a.Node + "."}
 		return closed.With(Faulty, "No client has been seen since the failover, and before it, "+h.ClosedPorts)
-	case h.LacksRoute && h.StandbyHasRoute:
+	case h.LacksRoute && h.StandbyHasRoute: // some clients are served, so an outage is not certain
 		return noRoute.With(Unreached, fmt.Sprintf(routeText, a.Node))
 	}
 	return f
