@@ -62,7 +62,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	case r.Reason == "":
 		return nil
 	case isA[passwordError](rawErr):
-		c.logins.keep(c, r.Reason)
+		c.logins.saveRefusal(c, r.Reason)
 		return passwordError{errors.New(r.Reason)}
 	case isA[permanentError](rawErr):
 		return permanentError{errors.New(r.Reason)}

@@ -10,7 +10,10 @@ import (
 	"systole/crm/api/problem"
 )
 
-// This file is the record of what each recipient has received, and its comparison with the open problems. It is pure.
+// This file keeps the ledger: one receipt for each recipient of alerts and each problem, which says what the recipient
+// has received. A problem is sent as an opening, as updates if its severity changes, and as an end. Comparing the
+// ledger with the open problems gives the messages that are due, so none is lost or repeated after a failure or a
+// reload. The file does no I/O. DESIGN.md has the table of states.
 
 // Ledger has the receipts by recipient (see Target.ledgerKey), and then by the problem's ID. Nodes exchange and store it as JSON.
 type Ledger map[string]map[string]receipt
@@ -66,10 +69,12 @@ func (l Ledger) put(recipient string, r receipt) {
 	l[recipient][r.Problem.ID()] = r
 }
 
-// note changes a receipt without a delivery.
-func (l Ledger) note(recipient string, p problem.Problem, state receiptState, now time.Time) {
+// setState changes a receipt without a delivery.
+func (l Ledger) setState(recipient string, p problem.Problem, state receiptState, now time.Time) {
 	order := l[recipient][p.ID()].Order + 1
-	if state == pending { // the node that has announced a problem knows better than one that has only found it in the history
+	if state == pending {
+		// In a merge, pending must win over uncertain: the node that has announced a problem knows that it is unsent,
+		// while another has only found it in the history.
 		order++
 	}
 	l.put(recipient, receipt{Problem: p, State: state, Order: order, At: now})
@@ -87,7 +92,8 @@ func (l Ledger) record(to Target, problems []problem.Problem, state receiptState
 		r := receipt{Problem: p, State: state, Order: max(earlier.Order+1, now.UnixMicro()), At: now}
 		if state == refused {
 			r.Settings = to.settingsDigest()
-			if hasOpening && earlier.State != uncertain { // whoever refuses a repetition has hardly taken the original
+			// If the opening was uncertain, this was its repetition, and the original was probably refused too.
+			if hasOpening && earlier.State != uncertain {
 				r.State = updateRefused
 			}
 		}
@@ -121,7 +127,8 @@ func (l Ledger) expire(targets []Target, now time.Time) {
 	for recipient, receipts := range l {
 		configured := slices.ContainsFunc(targets, func(to Target) bool { return to.ledgerKey() == recipient })
 		maps.DeleteFunc(receipts, func(_ string, r receipt) bool {
-			return (r.Problem.Over() || !configured) && now.Sub(r.At) > receiptLifetime
+			isObsolete := r.Problem.Over() || !configured
+			return isObsolete && now.Sub(r.At) > receiptLifetime
 		})
 		if len(receipts) == 0 {
 			delete(l, recipient)
@@ -168,30 +175,44 @@ type wanted struct {
 	endedByOlderDC map[string]bool
 }
 
-// follow gives each announced problem a receipt, and closes those that need no message. It reports whether it has changed any.
-func (l Ledger) follow(to Target, w wanted, now time.Time) (changed bool) {
+// reconcile makes the changes to a recipient's receipts that need no message. It reports whether there were any.
+func (l Ledger) reconcile(to Target, w wanted, now time.Time) (changed bool) {
+	opened := l.openReceipts(to, w, now)
+	closed := l.closeReceipts(to, w, now)
+	return opened || closed
+}
+
+// openReceipts gives an open receipt to each announced problem that the recipient wants.
+func (l Ledger) openReceipts(to Target, w wanted, now time.Time) (changed bool) {
 	key := to.ledgerKey()
 	for id, p := range w.announced {
 		r, known := l[key][id]
 		endWasSent := known && !p.Since.After(r.Problem.Until) // by another node, while this one was away
+		hasOpenReceipt := known && !r.Problem.Over()
 		switch {
-		case !to.wantsProblem(p), known && !r.Problem.Over():
+		case !to.wantsProblem(p), hasOpenReceipt:
 			continue
-		case w.fresh.has(id), endWasSent && w.sendable.has(id):
-			l.note(key, p, pending, now)
+		case w.fresh.has(id), endWasSent && w.sendable.has(id): // it is new, or still there after its end was sent
+			l.setState(key, p, pending, now)
 		case endWasSent:
 			continue
-		default:
-			l.note(key, p, uncertain, now)
+		default: // it was announced earlier, and nothing says whether it was sent
+			l.setState(key, p, uncertain, now)
 		}
 		changed = true
 	}
+	return changed
+}
+
+// closeReceipts closes the receipts of ended problems that were never sent, or whose end a DC of 1.4.0 has sent.
+func (l Ledger) closeReceipts(to Target, w wanted, now time.Time) (changed bool) {
+	key := to.ledgerKey()
 	for id, r := range l[key] {
 		_, ended := w.ended[id]
 		neverSent := ended && !r.State.mayBeKnown()
 		if !r.Problem.Over() && (neverSent || w.endedByOlderDC[id]) {
 			r.Problem.Until = now
-			l.note(key, r.Problem, received, now)
+			l.setState(key, r.Problem, received, now)
 			changed = true
 		}
 	}
@@ -204,7 +225,7 @@ func (l Ledger) due(to Target, w wanted) (due []problem.Problem) {
 		until, ended := w.ended[id]
 		p, sendable := w.sendable[id]
 		switch {
-		case r.Problem.Over():
+		case r.Problem.Over(): // nothing is left to send
 		case ended && r.State.mayBeKnown():
 			r.Problem.Until = until
 			due = append(due, r.Problem)
@@ -217,6 +238,7 @@ func (l Ledger) due(to Target, w wanted) (due []problem.Problem) {
 }
 
 // lacks reports whether the recipient needs a message about p, which is the present version of the receipt's problem.
+// A refused message is repeated only if the alert's settings have changed, or the problem has.
 func (r receipt) lacks(p problem.Problem, to Target) bool {
 	switch {
 	case r.State == pending, r.State == uncertain:
@@ -251,9 +273,9 @@ func (l Ledger) forgetRefusals(to Target, now time.Time) {
 		switch {
 		case r.Problem.Over():
 		case r.State == refused:
-			l.note(to.ledgerKey(), r.Problem, pending, now)
+			l.setState(to.ledgerKey(), r.Problem, pending, now)
 		case r.State == updateRefused:
-			l.note(to.ledgerKey(), r.Problem, uncertain, now)
+			l.setState(to.ledgerKey(), r.Problem, uncertain, now)
 		}
 	}
 }

@@ -165,13 +165,13 @@ func TestEndIsSentOnlyIfSomeVersionHasArrived(t *testing.T) {
 	for before, wantEnds := range map[receiptState]int{pending: 0, uncertain: 0, received: 1} {
 		for _, tested := range []bool{false, true} {
 			l := Ledger{}
-			l.note(to.ledgerKey(), down, before, now)
+			l.setState(to.ledgerKey(), down, before, now)
 			l.record(to, []problem.Problem{down}, refused, now)
 			l.record(to, []problem.Problem{down}, refused, now)
 			if tested {
 				l.forgetRefusals(to, now)
 			}
-			l.follow(to, ended, now)
+			l.reconcile(to, ended, now)
 			if due := l.due(to, ended); len(due) != wantEnds || len(l.open()) != wantEnds {
 				t.Errorf("%s, then refused (tested: %v): due are %v, and open %v", before, tested, due, l.open())
 			}
@@ -403,7 +403,7 @@ func FuzzLedger(f *testing.F) {
 			t.Error("the same receipts were taken twice")
 		}
 		w := wanted{announced: open, sendable: open}
-		l.follow(to, w, now)
+		l.reconcile(to, w, now)
 		l.record(to, l.due(to, w), received, now)
 		if due := l.due(to, w); due != nil {
 			t.Errorf("still due after their delivery: %v", due)

@@ -16,8 +16,9 @@ import (
 	"systole/crm/service/previous"
 )
 
-// This file is what nodes do for each other: they keep each other's receipts, and deliver a message that another cannot.
-// It also keeps the ledger on the disk.
+// This file lets alerts survive the failure of a node, or of its way to a recipient. Nodes exchange their ledgers (the
+// record of what each recipient has received; see ledger.go), and each saves its own on disk. A node that cannot reach
+// a recipient asks another to relay the message.
 
 const (
 	// exchangeTimeout is how long a node may take to answer with its ledger. A message waits that long for a dead node.
@@ -60,8 +61,8 @@ func (f LedgerFile) Save(text []byte) error { return renameio.WriteFile(string(f
 type peerState int
 
 const (
-	silent peerState = iota
-	olderRelease
+	silent       peerState = iota // also the state of a node that has not been asked
+	olderRelease                  // it runs release 1.4.0, which has no ledger and relays nothing
 	answering
 )
 
@@ -170,7 +171,8 @@ func (t *Dispatcher) deliverThrough(ctx context.Context, node string, m Message)
 	return a
 }
 
-// route returns the nodes to try in this round: the one that has delivered the last message, this one, and then others in turn.
+// route returns the nodes to try in this round: the one that has delivered the last message, this one, and then up to
+// maxRelays others. After each failed round, the next ones of the others have their turn.
 func (s *sender) route() []string {
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
@@ -191,7 +193,8 @@ func (s *sender) route() []string {
 	return route
 }
 
-// MergeLedger takes over another node's later receipts, and returns this node's ledger.
+// MergeLedger takes over another node's later receipts, and returns a copy of this node's ledger. With nil, it only
+// returns the copy.
 func (t *Dispatcher) MergeLedger(other Ledger) Ledger {
 	ps := &t.problems
 	ps.mu.Lock()
@@ -247,7 +250,13 @@ func (t *Dispatcher) shareLedger(ctx context.Context) {
 			return
 		case <-t.problems.unshared:
 		}
-		for t.expireReceipts() && !t.exchange(ctx) && ctx.Err() == nil {
+		for {
+			if hasRecipients := t.expireReceipts(); !hasRecipients {
+				break
+			}
+			if allAnswered := t.exchange(ctx); allAnswered || ctx.Err() != nil {
+				break
+			}
 			wake.Doze(ctx, retryInterval, t.problems.unshared)
 		}
 	}

@@ -13,13 +13,16 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file sends problems to the built-in types. It compares what is open with the ledger, and runs one goroutine for each
-// recipient that lacks something. DESIGN.md has the rules.
+// This file sends problems to the recipients that the daemon serves itself, such as mail and webhooks (the built-in
+// types). There is no queue: [Dispatcher.Announce] compares the open problems with the ledger, which has a receipt for
+// what each recipient has received (ledger.go). A recipient that lacks something gets a goroutine, its sender, until
+// it lacks nothing. DESIGN.md has the rules.
 
 const (
 	// vanishTime is how long a problem with an open receipt must be missing to count as over, if this node has not seen its end.
 	vanishTime = 10 * time.Second
-	// reunionTime is how long a waiting message is held back when a node is reachable again.
+	// reunionTime is how long a waiting message is held back when a node is reachable again, because the node's return
+	// is about to end most problems.
 	reunionTime = 10 * time.Second
 	// maxTimeoutFactor bounds how far the alert's timeout grows for a recipient that takes a message but is slow to confirm it.
 	maxTimeoutFactor = 4
@@ -97,7 +100,7 @@ func (t *Dispatcher) Announce(s Situation) {
 		ps.wanted.addOlderDC(open, history)
 	}
 	for _, to := range targets {
-		if ps.ledger.follow(to, ps.wanted, s.At) {
+		if ps.ledger.reconcile(to, ps.wanted, s.At) {
 			ps.ledgerChanged()
 		}
 		switch running := ps.senders[to.ledgerKey()]; {
@@ -123,6 +126,13 @@ func (ps *problemState) ledgerChanged() {
 func (ps *problemState) updateWanted(open []problem.Problem) {
 	s, found := ps.situation, setOf(ps.situation.Found)
 	w := wanted{announced: setOf(s.Announced), fresh: setOf(s.Changed), sendable: problemSet{}, ended: map[string]time.Time{}}
+	w.addSendable(found)
+	missingSince := ps.addEnded(&w, open, found)
+	ps.wanted, ps.missingSince = w, missingSince
+}
+
+// addSendable adds the announced problems that are still found, with the severity that was announced.
+func (w *wanted) addSendable(found problemSet) {
 	for id, announced := range w.announced {
 		switch now, isFound := found[id]; {
 		case !isFound || now.Severity != announced.Severity: // the next announcement is about to say so
@@ -132,7 +142,12 @@ func (ps *problemState) updateWanted(open []problem.Problem) {
 			w.sendable[id] = announced
 		}
 	}
-	missingSince := map[string]time.Time{}
+}
+
+// addEnded adds to w the open problems that have ended: their end has been announced, or they have been missing for
+// vanishTime. A problem is missing if it is neither announced nor found. It returns since when each has been missing.
+func (ps *problemState) addEnded(w *wanted, open []problem.Problem, found problemSet) map[string]time.Time {
+	s, missingSince := ps.situation, map[string]time.Time{}
 	for _, p := range open {
 		id := p.ID()
 		if w.announced.has(id) || found.has(id) || !s.Responsible(p) {
@@ -143,17 +158,18 @@ func (ps *problemState) updateWanted(open []problem.Problem) {
 			since = s.At
 		}
 		missingSince[id] = since
-		observerSpeaksForItself := ps.peers[p.SeenBy] != silent // it is offline for the cluster, but still answers
+		// A node that is offline for the cluster, but still answers, sends the ends of its problems itself.
+		observerAnswers := ps.peers[p.SeenBy] != silent
 		switch until, hadEnded := ps.wanted.ended[id]; {
 		case w.fresh[id].Over():
 			w.ended[id] = w.fresh[id].Until
 		case hadEnded:
 			w.ended[id] = until
-		case s.At.Sub(since) >= vanishTime && !observerSpeaksForItself:
+		case s.At.Sub(since) >= vanishTime && !observerAnswers:
 			w.ended[id] = since
 		}
 	}
-	ps.wanted, ps.missingSince = w, missingSince
+	return missingSince
 }
 
 // addOlderDC allows for a DC of release 1.4.0, which takes all that is in the history for delivered, and sends the ends itself.
@@ -177,11 +193,11 @@ type sender struct {
 	settings string        // the digest of the alert's attributes; guarded by problemState.mu
 	retryNow chan struct{} // ends the pause after a failure
 
-	began, exchanged time.Time // the first and the last exchange of ledgers
-	failures         int       // failed rounds in a row
-	timeoutFactor    int
-	via              string     // the node that has delivered the last message
-	singly           problemSet // those of a refused mail that have yet to be tried in a mail of their own
+	firstExchange, lastExchange time.Time  // of ledgers
+	failures                    int        // failed rounds in a row; a round tries each node of [sender.route]
+	timeoutFactor               int        // multiplies the alert's timeout; see maxTimeoutFactor
+	via                         string     // the node that has delivered the last message
+	suspects                    problemSet // those of a refused mail that have yet to be tried in a mail of their own
 }
 
 // startSenders starts a sender for each recipient that lacks something and has none.
@@ -222,13 +238,13 @@ func (s *sender) run(ctx context.Context) {
 
 // refresh fetches the other nodes' receipts, unless it has just done so.
 func (s *sender) refresh(ctx context.Context) {
-	if time.Since(s.exchanged) < exchangeTimeout {
+	if time.Since(s.lastExchange) < exchangeTimeout {
 		return
 	}
 	s.exchange(ctx)
-	s.exchanged = time.Now()
-	if s.began.IsZero() {
-		s.began = s.exchanged
+	s.lastExchange = time.Now()
+	if s.firstExchange.IsZero() {
+		s.firstExchange = s.lastExchange
 	}
 }
 
@@ -236,14 +252,14 @@ func (s *sender) refresh(ctx context.Context) {
 func (s *sender) reunionLeft() time.Duration {
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
-	if !s.problems.reunited.After(s.began) {
+	if !s.problems.reunited.After(s.firstExchange) {
 		return 0
 	}
 	return reunionTime - time.Since(s.problems.reunited)
 }
 
-// due returns the recipient as it is configured now, and what it lacks. The problem of its own failure comes only when nothing
-// else is due, because any other delivery ends that problem.
+// due returns the recipient as it is configured now, and what it lacks. The problem that this recipient cannot be
+// reached (its own failure) is due only when nothing else is, because any other delivery ends that problem.
 func (s *sender) due() (Target, []problem.Problem) {
 	ps := &s.problems
 	ps.mu.Lock()
@@ -261,6 +277,7 @@ func (s *sender) due() (Target, []problem.Problem) {
 	return to, due
 }
 
+// isOwnFailure reports whether p is the problem that this node cannot deliver alerts to this very recipient.
 func (t *Dispatcher) isOwnFailure(to Target, p problem.Problem) bool {
 	return p.Kind == problem.Undelivered && p.Subject == to.ID && p.SeenBy == t.Node
 }
@@ -272,15 +289,7 @@ func (t *Dispatcher) endsOwnFailure(to Target, due []problem.Problem) bool {
 
 // send delivers one message about due problems, records the result, and returns how long to pause.
 func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) time.Duration {
-	suspects := lists.Filter(due, func(p problem.Problem) bool { return s.singly.has(p.ID()) })
-	s.singly = setOf(suspects)
-	if len(suspects) > 0 {
-		due = suspects
-	}
-	alone := !to.batches() || len(suspects) > 0
-	if alone { // take turns, so that a message on which the server fails holds up no other
-		due = []problem.Problem{due[s.failures%len(due)]}
-	}
+	due, alone := s.selectProblems(to, due)
 	event, worthSending := s.compose(to, due, alone)
 	if !worthSending {
 		s.record(to, due, received)
@@ -307,8 +316,9 @@ func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) tim
 		return 0
 	case rejected:
 		s.Log.Warn("alert refused", "alert", to.Alert, "recipient", to.ID, "event", event.Text(), "err", result.Error)
-		if !alone && (len(due) > 1 || len(waiting) > 0 || mentionsOthers(event, due[0])) { // the refusal may be meant for any part
-			s.singly = setOf(due)
+		hasSeveralParts := !alone && (len(due) > 1 || len(waiting) > 0 || mentionsOthers(event, due[0]))
+		if hasSeveralParts { // the refusal may be meant for any part, so each is tried alone
+			s.suspects = setOf(due)
 			return 0
 		}
 		s.record(to, due, refused)
@@ -325,14 +335,31 @@ func (s *sender) send(ctx context.Context, to Target, due []problem.Problem) tim
 	return retryInterval
 }
 
-// mentionsOthers reports whether a mail about p tells of other problems too.
+// selectProblems returns the due problems for the next message, and drops the suspects that are no longer due.
+// alone is true if the message is about one problem and must mention nothing else: only mail combines several, and
+// not while the parts of a refused mail are being tried.
+func (s *sender) selectProblems(to Target, due []problem.Problem) (_ []problem.Problem, alone bool) {
+	suspects := lists.Filter(due, func(p problem.Problem) bool { return s.suspects.has(p.ID()) })
+	s.suspects = setOf(suspects)
+	if len(suspects) > 0 {
+		due = suspects
+	}
+	alone = !to.batches() || len(suspects) > 0
+	if alone { // take turns, so that a message on which the server fails holds up no other
+		due = []problem.Problem{due[s.failures%len(due)]}
+	}
+	return due, alone
+}
+
+// mentionsOthers reports whether a mail about p mentions other problems too.
 func mentionsOthers(e Event, p problem.Problem) bool {
 	return slices.ContainsFunc(slices.Concat(e.Incidents, e.Unresolved), func(in incident.Incident) bool {
 		return slices.ContainsFunc(in.Causes, func(cause problem.Problem) bool { return cause.ID() != p.ID() })
 	})
 }
 
-// compose returns the event for due problems. A mail is about incidents, and is needless if earlier mails cover the problems.
+// compose returns the event for due problems. A mail is about incidents (groups of related problems), and is needless
+// if earlier mails cover the problems.
 // With alone, it leaves out other incidents, and the other problems that the recipient has not received.
 func (s *sender) compose(to Target, due []problem.Problem, alone bool) (e Event, worthSending bool) {
 	if !to.batches() {
@@ -386,7 +413,7 @@ func (s *sender) deliverSomewhere(ctx context.Context, to Target, m Message, due
 	for _, node := range s.route() {
 		var a Attempt
 		switch {
-		case !s.stillDue(due) && worst.Outcome == failed:
+		case !s.stillDue(due) && worst.Outcome == failed: // a refusal or a possible delivery must still be recorded
 			return Attempt{Outcome: outdated}
 		case node == s.Node:
 			a = s.deliverHere(ctx, to, m, due)
@@ -413,7 +440,7 @@ func (s *sender) deliverSomewhere(ctx context.Context, to Target, m Message, due
 func (s *sender) deliverHere(ctx context.Context, to Target, m Message, due []problem.Problem) Attempt {
 	a, err := s.attempt(ctx, to, m, func() bool {
 		if s.failures > 0 { // this connection may be the first sign that the network is back
-			s.exchanged = time.Time{}
+			s.lastExchange = time.Time{} // makes refresh fetch the receipts
 		}
 		s.refresh(ctx)
 		return s.stillDue(due) && s.reunionLeft() <= 0
@@ -431,7 +458,8 @@ func (s *sender) deliverHere(ctx context.Context, to Target, m Message, due []pr
 func (s *sender) stillDue(problems []problem.Problem) bool {
 	_, due := s.due()
 	now := setOf(due)
-	return !slices.ContainsFunc(problems, func(p problem.Problem) bool { return !now.has(p.ID()) || now[p.ID()].Over() != p.Over() })
+	isOutdated := func(p problem.Problem) bool { return !now.has(p.ID()) || now[p.ID()].Over() != p.Over() }
+	return !slices.ContainsFunc(problems, isOutdated)
 }
 
 // retryAfterTest sends at once what a recipient lacks or has refused, now that a test has reached it.

@@ -12,7 +12,8 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file has the refusals that must not simply be repeated, and remembers refused passwords.
+// This file has the errors by which a mail server or a webhook refuses an alert, and after which a retry is useless or
+// harmful. It also pauses the use of a refused password, so that retries do not get the account locked.
 
 // permanentError is a refusal of one message that a repetition would not change: SMTP 5xx, or HTTP 4xx except 408 and 429.
 type permanentError struct{ error }
@@ -123,7 +124,7 @@ func (l *logins) try(done <-chan struct{}, c Call, login func() error) error {
 	err := login()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if a.redacted != "" {
+	if wasSaved := a.redacted != ""; wasSaved { // the file has a refusal that is about to be cleared
 		wake.Nudge(l.unsaved)
 	}
 	a.refusal, a.redacted = nil, ""
@@ -134,8 +135,8 @@ func (l *logins) try(done <-chan struct{}, c Call, login func() error) error {
 	return err
 }
 
-// keep has the refusal of a call's credentials saved, now that its text is known without secrets.
-func (l *logins) keep(c Call, redacted string) {
+// saveRefusal has the refusal of a call's credentials saved, now that its text is known without secrets.
+func (l *logins) saveRefusal(c Call, redacted string) {
 	if c.account == nil {
 		return
 	}
