@@ -131,14 +131,14 @@ func (h *localAddress) checks() []checkID {
 func (h *localAddress) round(ctx context.Context, why trigger) {
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(why) })
 	isNew := time.Since(h.arrived) < confirmAfter
-	mayStillStart := isNew && (h.polledPorts == nil || h.visits != nil && h.nextVisits() == nil)
+	mayStillStart := isNew && (h.polledPorts == nil || h.visits != nil && h.recheckVisits() == nil)
 	switch {
 	case isDue:
 		h.inspect(ctx, why)
 	case why != recheck, h.SkipReason() != "":
-	case mayStillStart, h.hasChanged, !h.stillAnswers(ctx), h.lacksRoute(ctx) != h.host.LacksRoute:
+	case mayStillStart, h.hasChanged, !h.stillAnswers(ctx), h.checkRoute(ctx) != h.host.LacksRoute:
 		h.inspect(ctx, why)
-	case h.polledPorts != nil && h.send(ctx, h.nextVisits()) == nil && ctx.Err() == nil:
+	case h.polledPorts != nil && h.send(ctx, h.recheckVisits()) == nil && ctx.Err() == nil:
 		h.results.record(h.judge(), why)
 		h.results.record(h.judgeCertificates(), why)
 	}
@@ -194,7 +194,7 @@ func (h *localAddress) inspect(ctx context.Context, why trigger) {
 	}
 	h.refreshOffer(ctx, h.ports)
 	h.planVisits()
-	if err := h.send(ctx, h.dueVisits(why)); err != nil {
+	if err := h.send(ctx, h.inspectionVisits(why)); err != nil {
 		record(readiness.Finding{Key: h.id(readiness.Reachable, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
 		return
 	}

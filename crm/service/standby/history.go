@@ -20,7 +20,7 @@ import (
 )
 
 // This file keeps what has worked before on disk, so that neither a reload nor a reboot makes an outage look like a site that never
-// worked. Every node has a copy: the holder of an address hands its history to the standbys.
+// worked. Every node has a copy: the holder of a virtual IP (the node that has it) sends its history to the standbys.
 
 // maxWorked bounds the requests that are remembered for one address. The oldest are forgotten.
 const maxWorked = 512
@@ -28,7 +28,7 @@ const maxWorked = 512
 // addressHistory is what the cluster has learned about one virtual IP.
 type addressHistory struct {
 	Address netip.Addr
-	// Worked has the URLs of the requests that have worked on some node.
+	// Worked has the URLs of the requests that have worked on some node, and the entries of [visit.nameMatchedEntry].
 	Worked []string
 	// Sites has, by node, the sites that its server's configuration had when it last held the address.
 	Sites map[string][]usage.Site
@@ -65,15 +65,17 @@ func (h addressHistory) unservedFor() time.Duration {
 	return 0
 }
 
-// setSites records the sites of the holder. One that has left its configuration is retired, so it is forgotten for all nodes. One that
-// only another node has had is kept: the clients still ask for it after a failover.
+// setSites records the sites that the holder's configuration has now. A site that has left that configuration is
+// retired, so it is forgotten for all nodes. One that only another node has had is kept: the clients still ask for it
+// after a failover.
 func (h *addressHistory) setSites(holder string, now []usage.Site) {
 	has := func(sites []usage.Site, wanted usage.Site) bool {
 		return slices.ContainsFunc(sites, func(s usage.Site) bool { return reflect.DeepEqual(s, wanted) })
 	}
+	isRetired := func(s usage.Site) bool { return !has(now, s) && has(h.Sites[holder], s) }
 	all := map[string][]usage.Site{}
 	for node, sites := range h.Sites {
-		all[node] = lists.Filter(sites, func(s usage.Site) bool { return has(now, s) || !has(h.Sites[holder], s) })
+		all[node] = lists.Filter(sites, func(s usage.Site) bool { return !isRetired(s) })
 	}
 	all[holder] = now
 	h.Sites = all // a new map, because copies of the history share the old one
@@ -106,7 +108,7 @@ func (h addressHistory) clone() addressHistory {
 // history is the contents of the file. Later releases must be able to read it.
 type history struct {
 	Addresses map[string]addressHistory // by resource
-	// Switched has the attributes of the fence devices with which this node has switched a machine.
+	// Switched has a node attribute, by name, for each fence device with which this node has fenced a machine.
 	Switched map[string]string
 	// LastRun has the problems that were open when the daemon ended.
 	LastRun lastRun `json:",omitzero"`

@@ -10,18 +10,24 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file checks the machine that has a virtual IP for the faults that only clients from outside would meet.
+// This file checks the machine that has a virtual IP for the faults that only clients from outside would meet: a
+// missing default route, and a firewall that was closed when the machine was a standby. No probe shows these, so each
+// counts as an outage until a real client is seen.
 
 // routeMakers are the agents that may add or remove a default route as part of a service.
 var routeMakers = []string{"Route", "notify", "script"}
 
 // hasRoute reports whether this node has a default route for an address, with a router that answers.
 func (c *Checker) hasRoute(ctx context.Context, address netip.Addr) bool {
-	return footprint.HasDefaultRoute(address) && (c.cfg.SilentGateways == nil || !c.cfg.SilentGateways(ctx, address))
+	if !footprint.HasDefaultRoute(address) {
+		return false
+	}
+	return c.cfg.SilentGateways == nil || !c.cfg.SilentGateways(ctx, address)
 }
 
-// lacksRoute reports whether this node has no such route, although some node has had one for the address.
-func (h *localAddress) lacksRoute(ctx context.Context) bool {
+// checkRoute records in the history if this node has such a route. It reports the route as lacking if the node needs
+// one to answer clients, and some node has had one for the address.
+func (h *localAddress) checkRoute(ctx context.Context) (isLacking bool) {
 	if h.hasRoute(ctx, h.Address.Address) {
 		h.remember(func(past *addressHistory) { past.Routed = true })
 		return false
@@ -30,23 +36,26 @@ func (h *localAddress) lacksRoute(ctx context.Context) bool {
 	return answersClients && h.recall().Routed && !h.layout().makesRoutes
 }
 
-// inspectHost updates h.host. While it is unproven, it watches for real clients.
+// inspectHost updates h.host. If the machine has one of the faults, it watches for real clients.
 func (h *localAddress) inspectHost(ctx context.Context) {
 	standbyHasRoute := slices.ContainsFunc(slices.Collect(maps.Values(h.standbys)), func(s standbyState) bool { return s.routed })
 	past := h.remember(func(past *addressHistory) {
 		past.Routed = past.Routed || standbyHasRoute
-		if h.Prober != "" { // its probes show a closed port themselves
+		if h.Prober != "" { // another node probes this one, and would find a closed port itself
 			delete(past.Closed, h.Node)
 		}
 	})
-	now := readiness.Host{LacksRoute: h.lacksRoute(ctx), StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
+	lacksRoute := h.checkRoute(ctx)
+	now := readiness.Host{LacksRoute: lacksRoute, StandbyHasRoute: standbyHasRoute, ClosedPorts: past.Closed[h.Node]}
 	if isSameFault := now.IsUnproven() && now.LacksRoute == h.host.LacksRoute; isSameFault {
 		now.HasClients = h.host.HasClients
 	}
 	if now.IsUnproven() {
 		now.HasClients = slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Certainty >= readiness.Likely && h.hasClients(ctx, p) })
 	}
-	if isMeant := now.LacksRoute && now.HasClients && h.Standbys != nil && !standbyHasRoute; isMeant { // no node has one, and clients are served
+	// If no node has a route and clients are served all the same, the route was removed on purpose.
+	noNodeHasRoute := now.LacksRoute && h.Standbys != nil && !standbyHasRoute
+	if noNodeHasRoute && now.HasClients {
 		h.remember(func(past *addressHistory) { past.Routed = false })
 	}
 	h.host = now

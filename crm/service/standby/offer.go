@@ -10,7 +10,8 @@ import (
 	"systole/resources/servers"
 )
 
-// This file reads which sites and certificates the servers behind a virtual IP have, whether the cluster runs them or not.
+// This file reads the offer of the servers behind a virtual IP: the sites and certificates in their configuration
+// files. The checks need it to know what clients ask for. Web servers that the cluster does not run are included.
 
 // offerTimeout keeps a file system that hangs from holding up the requests, which are then needed most.
 const offerTimeout = 2 * time.Second
@@ -38,7 +39,8 @@ func (h *localAddress) refreshOffer(ctx context.Context, ports []readiness.Port)
 	}
 }
 
-// offer returns what some resources offer, and the web servers that listen at some ports; nil if that cannot be read now.
+// offer returns the combined offer of the running servers among resources, and of the web servers that listen at
+// ports. It returns nil if any of it cannot be read now.
 func (in *inspector) offer(ctx context.Context, resources []string, ports []readiness.Port) *usage.Offer {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()

@@ -19,7 +19,7 @@ const ServedAdminPath = AdminPath + "/served"
 // ServedRequest asks about the virtual IPs among some resources.
 type ServedRequest struct {
 	Resources []string
-	// Fresh has the addresses checked now. Otherwise their last findings are returned.
+	// Fresh is true to check the addresses now. Otherwise their last findings are returned.
 	Fresh bool
 }
 
@@ -55,7 +55,8 @@ func (c *Checker) served(ctx context.Context, q ServedRequest) (all []readiness.
 	return all, nil
 }
 
-// findingsOf returns nothing if a fresh check has not ended.
+// findingsOf returns a node's last findings or, with fresh, has it check the addresses now. It returns nothing if that
+// check fails or does not end in time.
 func (c *Checker) findingsOf(ctx context.Context, node string, addresses []string, fresh bool) []readiness.Finding {
 	if !fresh {
 		return c.lastReport(ctx, node).Findings

@@ -15,7 +15,9 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file has the holder of a virtual IP find out whether a standby would serve the clients.
+// This file finds out whether the standbys of a virtual IP, the nodes that could take it over, would serve its clients.
+// It runs on the holder, the node that has the address. The holder probes the client ports at each standby's own
+// address, and asks the standby to send the clients' requests (visits.go) to its own servers.
 
 // standbyState is what the last inspection has shown of a standby.
 type standbyState struct {
@@ -27,7 +29,7 @@ type standbyState struct {
 	probed bool
 }
 
-// inspectStandbys inspects all standbys, and hands them what has been learned.
+// inspectStandbys inspects all standbys, and sends them the history of the address if that has changed.
 func (h *localAddress) inspectStandbys(ctx context.Context, record func(readiness.Finding)) {
 	before, states := h.recall(), make([]standbyState, len(h.Standbys))
 	var running sync.WaitGroup
@@ -74,10 +76,12 @@ func (h *localAddress) inspectStandby(ctx context.Context, s readiness.Standby) 
 	return f, state
 }
 
+// standbyPorts asks a standby what listens at the client ports, and probes those ports at the standby's own address.
 func (h *localAddress) standbyPorts(ctx context.Context, s readiness.Standby) (standbyResponse, error) {
 	req := standbyRequest{Resource: h.Resource, Config: clientConfig(h.Address)}
 	req.Ports = lists.Filter(h.ports, func(p readiness.Port) bool {
-		return p.Certainty == readiness.Declared || p.Certainty == readiness.Likely && (p.Answered || p.Visited)
+		hasServed := p.Answered || p.Visited
+		return p.Certainty == readiness.Declared || (p.Certainty == readiness.Likely && hasServed)
 	})
 	req.Questions = make([]client.Question, len(req.Ports))
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
@@ -113,9 +117,11 @@ func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, po
 	var asked []*visit
 	for _, v := range h.visits {
 		hasWorked := slices.Contains(past.Worked, v.url)
-		if canAsk := s.Warm && !v.viaProber && portOf(v) >= 0 && (hasWorked || !v.guessed); canAsk {
+		serverRunsThere := s.Warm && !v.viaProber && portOf(v) >= 0
+		mayAnnoy := v.guessed && !hasWorked // the server may log it as an error
+		if serverRunsThere && !mayAnnoy {
 			asked, req.Requests = append(asked, v), append(req.Requests, v.Request)
-		} else if hasWorked && v.IsPage() {
+		} else if hasWorked && v.IsPage() { // a page that cannot be tried there is not known to work
 			state.passes = false
 		}
 	}
@@ -127,8 +133,10 @@ func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, po
 	for i, result := range got.Results {
 		v, o := asked[i], &ports[portOf(asked[i])]
 		hasWorked := slices.Contains(past.Worked, v.url)
-		switch c := result.Certificate; {
-		case c != nil && hasWorked && h.isEvidence(v.Request) && !validityOf(v.Request, c, h.Address.Address).IsValidAt(time.Now()):
+		c := result.Certificate
+		clientsGetCertificate := c != nil && hasWorked && h.getsClientsCertificate(v.Request)
+		switch {
+		case clientsGetCertificate && !validityOf(v.Request, c, h.Address.Address).IsValidAt(time.Now()):
 			o.Fault = "has a certificate that has expired or is not valid yet"
 		case v.hasLostName(c, past.Worked):
 			o.Fault = "has a certificate that is not for " + v.Name
@@ -142,6 +150,7 @@ func (h *localAddress) visitStandby(ctx context.Context, s readiness.Standby, po
 		case !result.Busy:
 			o.Fault = "fails at " + v.url + ": " + result.Fault
 		}
+		// A busy server has no fault, so it neither passes nor fails.
 		state.passes, state.fails = false, state.fails || o.Fault != ""
 	}
 	return state, nil

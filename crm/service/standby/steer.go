@@ -11,8 +11,9 @@ import (
 	"systole/resources"
 )
 
-// This file sends a virtual IP where its site works. The holder marks the nodes on which the pages fail, with an attribute, and a
-// location rule does the rest. Without such a rule, nothing is marked.
+// This file moves a virtual IP to a node on which its web site works. The holder, which is the node that has the
+// address, marks the nodes on which the pages fail with a node attribute ([readiness.PageAttribute]). A location rule
+// then keeps the address away from them. Without such a rule, nothing is marked.
 
 const (
 	// Within calmPeriod, a failure that follows the clients from node to node moves the address away and back, and no further.
@@ -20,14 +21,14 @@ const (
 	maxMoves   = 2
 )
 
-// steering is what decides the marks.
+// steering has the facts from which the marks are decided.
 type steering struct {
 	holder string
 	// works is true if the holder serves. isDown is true if it has an outage that the other machine need not share.
 	works, isDown bool
 	// hasWorked is true if the holder has served since the address arrived, so that its outage has not come with the clients.
 	hasWorked   bool
-	recentMoves int
+	recentMoves int // within calmPeriod
 	standbys    map[string]standbyState
 }
 
@@ -37,7 +38,7 @@ func (s steering) marks() map[string]bool {
 	mayMove := s.hasWorked || s.recentMoves < maxMoves
 	for node, standby := range s.standbys {
 		switch {
-		case standby.passes && s.isDown && mayMove:
+		case standby.passes && s.isDown && mayMove: // move the address there
 			marks[node], marks[s.holder] = false, true
 		case standby.passes && s.works:
 			marks[node] = false
@@ -57,13 +58,19 @@ func (h *localAddress) steer(ctx context.Context) {
 		return
 	}
 	reachable, certificate := h.results.get(h.id(readiness.Reachable, "")), h.results.get(h.id(readiness.Certificate, ""))
-	// Only a web site holds no data. The standby's servers are asked for the same pages, also if their port is closed here.
+	// Only a web site is moved, because other servers may hold data. The standby's servers are asked for the same
+	// pages, also if their port is closed here.
 	isSite := slices.ContainsFunc(h.visits, func(v *visit) bool { return v.IsPage() })
-	s := steering{holder: h.Node, standbys: map[string]standbyState{},
-		works:  reachable.fault == nil && !reachable.inconclusive && !certificate.isOutage(),
-		isDown: isSite && (reachable.isOutage() && h.seesOwnFault() || certificate.isOutage())}
+	s := steering{holder: h.Node, standbys: map[string]standbyState{}}
+	s.works = reachable.fault == nil && !reachable.inconclusive && !certificate.isOutage()
+	if isSite {
+		failsLocally := reachable.isOutage() && h.seesOwnFault()
+		s.isDown = failsLocally || certificate.isOutage()
+	}
 	for node, standby := range h.standbys {
-		standby.passes = standby.passes && (standby.routed || !h.recall().Routed)
+		if standby.passes && !standby.routed { // it needs a default route if any node has had one for the address
+			standby.passes = !h.recall().Routed
+		}
 		s.standbys[node] = standby
 	}
 	recent := lists.Filter(h.recall().Moves, func(at time.Time) bool { return time.Since(at).Abs() < calmPeriod })

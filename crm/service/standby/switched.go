@@ -9,10 +9,12 @@ import (
 	"systole/crm/control/fencing"
 )
 
-// This file records that a fence device has really switched a machine. The record is on this node's disk, and is published in a
-// node attribute, from which the forecast takes it.
+// This file records that a fence device has really switched a machine off or restarted it, which no status query can
+// prove. The record is on this node's disk, and is published in a node attribute, from which the forecast of a
+// failover takes it.
 
-// noteSwitched is called by the [Gate] after a fencing. It must not delay the takeover, so a round does the rest.
+// noteSwitched is called by the [Gate] after a fencing. It must not delay the takeover, so it only queues the call for
+// publishSwitched, which runs in a later round of checks.
 func (g *Gate) noteSwitched(call fencing.Call) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

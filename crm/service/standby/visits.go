@@ -15,7 +15,9 @@ import (
 	"systole/crm/view/lists"
 )
 
-// This file sends the real requests for a virtual IP, on its node and on the standbys, and keeps their results.
+// This file sends real requests to a virtual IP, such as for a web page, and keeps their results; a request with its
+// result is a visit. requests.go chooses the requests. A full inspection of the address sends nearly all of them, and
+// the frequent rechecks between two inspections send a few in turn. The certificates that they fetch are judged too.
 
 const (
 	// visitsPerRound is how many working requests a recheck sends. More sites take turns.
@@ -28,7 +30,8 @@ const (
 	guessInterval = time.Hour
 	// handshakeInterval is how often a certificate is fetched from a server whose pages a monitor requests.
 	handshakeInterval = 25 * time.Second
-	visitsTimeout     = client.TryWithin + 3*time.Second
+	// batchTimeout is how long a node may take for parallelVisits requests.
+	batchTimeout = client.TryWithin + 3*time.Second
 )
 
 // visit is a request with its last result.
@@ -37,17 +40,21 @@ type visit struct {
 	client.Result
 	url                 string
 	asked, failingSince time.Time
-	// viaProber is true if only another node can send it. own is true if it goes to this node's own address, as a real server.
-	viaProber, own bool
-	closed         bool // its port is, on this node
+	// viaProber is true if only the prober, the other node that plays the client, can send it: a director (an LVS load
+	// balancer) forwards the port, and nothing listens here.
+	viaProber bool
+	// own is true if it goes to this node's own address, because this node is also a real server of its director.
+	own    bool
+	closed bool // its port is closed on this node
 }
 
-// nameMark is the entry in the history which says that the certificate has been for the site's name. Many never are.
-func (v *visit) nameMark() string { return v.url + " by name" }
+// nameMatchedEntry is the entry in [addressHistory.Worked] which says that the certificate has once matched the site's
+// name. Many never do, so a mismatch is a fault only after that.
+func (v *visit) nameMatchedEntry() string { return v.url + " by name" }
 
 // hasLostName reports whether a certificate is not for the site, although an earlier one was.
 func (v *visit) hasLostName(c *client.Certificate, worked []string) bool {
-	return c != nil && !c.Covers(v.Name) && slices.Contains(worked, v.nameMark())
+	return c != nil && !c.Covers(v.Name) && slices.Contains(worked, v.nameMatchedEntry())
 }
 
 // planVisits updates the requests from the ports that are open, and keeps the results of those that remain.
@@ -56,8 +63,9 @@ func (h *localAddress) planVisits() {
 	offer := h.offer
 	offer.Sites = h.recall().allSites()
 	for _, o := range h.seen {
-		if isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients; !isOpen {
-			all = append(all, h.closedVisits(o.Port)...)
+		isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
+		if !isOpen {
+			all = append(all, h.closeVisits(o.Port)...)
 			continue
 		}
 		for _, r := range requestsAt(h.Address, o.Port, offer) {
@@ -65,15 +73,18 @@ func (h *localAddress) planVisits() {
 			if i := slices.IndexFunc(h.visits, func(old *visit) bool { return old.url == v.url }); i >= 0 {
 				v = h.visits[i]
 			}
-			v.request, v.viaProber, v.own, v.closed = r, o.Forwarded && !o.Listens, o.Forwarded && o.Listens, false
+			v.request, v.closed = r, false
+			v.viaProber = o.Forwarded && !o.Listens
+			v.own = o.Forwarded && o.Listens
 			all = append(all, v)
 		}
 	}
 	h.visits = all
 }
 
-// closedVisits returns the earlier requests at a port that has closed. Only the standbys still get them.
-func (h *localAddress) closedVisits(p readiness.Port) []*visit {
+// closeVisits marks the visits at a port as closed, drops their results, and returns them. Only the standbys still get
+// these requests.
+func (h *localAddress) closeVisits(p readiness.Port) []*visit {
 	closed := lists.Filter(h.visits, func(v *visit) bool { return v.Port == p.Number && !p.UDP })
 	for _, v := range closed {
 		*v = visit{request: v.request, url: v.url, viaProber: v.viaProber, closed: true}
@@ -81,8 +92,9 @@ func (h *localAddress) closedVisits(p readiness.Port) []*visit {
 	return closed
 }
 
-// dueVisits returns the requests for an inspection.
-func (h *localAddress) dueVisits(why trigger) []*visit {
+// inspectionVisits returns the requests for a full inspection. A guessed request that has never worked may fill the
+// server's log, so once the address has settled here, it is sent only every guessInterval, or when a user asks.
+func (h *localAddress) inspectionVisits(why trigger) []*visit {
 	worked := h.recall().Worked
 	return lists.Filter(h.visits, func(v *visit) bool {
 		mayAnnoy := v.guessed && !slices.Contains(worked, v.url) && time.Since(h.arrived) > confirmAfter
@@ -91,8 +103,8 @@ func (h *localAddress) dueVisits(why trigger) []*visit {
 	})
 }
 
-// nextVisits returns the requests for a recheck: those of the working ones that have waited longest.
-func (h *localAddress) nextVisits() []*visit {
+// recheckVisits returns the requests for a recheck: those of the working ones that have waited longest.
+func (h *localAddress) recheckVisits() []*visit {
 	worked := h.recall().Worked
 	due := lists.Filter(h.visits, func(v *visit) bool {
 		canWait := v.Protocol == client.Handshake && time.Since(v.asked) < handshakeInterval
@@ -127,7 +139,7 @@ func (h *localAddress) send(ctx context.Context, visits []*visit) error {
 				past.addWorked(v.url)
 			}
 			if v.Certificate != nil && v.Certificate.Covers(v.Name) {
-				past.addWorked(v.nameMark())
+				past.addWorked(v.nameMatchedEntry())
 			}
 		}
 	})
@@ -136,7 +148,11 @@ func (h *localAddress) send(ctx context.Context, visits []*visit) error {
 
 // worksNow reports whether a result is worth remembering. A certificate that clients reject is not.
 func worksNow(r client.Request, result client.Result) bool {
-	return result.Works() && (result.Certificate == nil || r.Name == "" || validityOf(r, result.Certificate, netip.Addr{}).IsValidAt(time.Now()))
+	if !result.Works() {
+		return false
+	}
+	hasNamedCertificate := result.Certificate != nil && r.Name != ""
+	return !hasNamedCertificate || validityOf(r, result.Certificate, netip.Addr{}).IsValidAt(time.Now())
 }
 
 func inParallel(count int, do func(i int)) {
@@ -162,7 +178,8 @@ func (h *localAddress) withVisits() []readiness.Observation {
 		o := &seen[i]
 		o.Monitored = isMonitored(h.Address, o.Port)
 		for _, v := range h.visits {
-			if v.Port == o.Number && !o.UDP && v.Protocol != client.Handshake && !v.asked.IsZero() {
+			isAtPort := v.Port == o.Number && !o.UDP
+			if isAtPort && v.Protocol != client.Handshake && !v.asked.IsZero() {
 				fault := v.Fault
 				if isDown && v.Busy { // a server that is busy with failing has not recovered
 					fault = "no answer in time"
@@ -179,7 +196,7 @@ func (h *localAddress) hasFailingVisit() bool {
 	return slices.ContainsFunc(h.withVisits(), func(o readiness.Observation) bool { return slices.ContainsFunc(o.Visits, readiness.Visit.Fails) })
 }
 
-// judgeCertificates judges those that the requests have got, and those that the configuration names.
+// judgeCertificates judges the certificates that the requests have fetched, and those that the configuration names.
 func (h *localAddress) judgeCertificates() readiness.Finding {
 	var offered []readiness.Validity
 	var unnamed []readiness.Port
@@ -187,7 +204,7 @@ func (h *localAddress) judgeCertificates() readiness.Finding {
 	for _, v := range h.visits {
 		switch {
 		case v.Certificate == nil:
-		case h.isEvidence(v.Request):
+		case h.getsClientsCertificate(v.Request):
 			one := validityOf(v.Request, v.Certificate, h.Address.Address)
 			one.ClientsGetIt = v.declared || len(h.offer.Certificates) == 1 || slices.Contains(worked, v.url)
 			if v.hasLostName(v.Certificate, worked) {
@@ -201,8 +218,9 @@ func (h *localAddress) judgeCertificates() readiness.Finding {
 	return h.JudgeCertificates(append(offered, h.offer.Certificates...), slices.Compact(unnamed), time.Now())
 }
 
-// isEvidence reports whether clients get the same certificate as a request. Without a name, that is certain only if there is one.
-func (h *localAddress) isEvidence(r client.Request) bool {
+// getsClientsCertificate reports whether a request gets the same certificate as the clients. For a request without a
+// host name, that is certain only if the server has just one certificate.
+func (h *localAddress) getsClientsCertificate(r client.Request) bool {
 	return r.Name != "" || len(h.offer.Certificates) == 1
 }
 
@@ -214,8 +232,10 @@ func validityOf(r client.Request, c *client.Certificate, address netip.Addr) rea
 	return readiness.Validity{Subject: fmt.Sprintf("of %s at %s", name, netip.AddrPortFrom(address, r.Port)), From: c.NotBefore, Till: c.NotAfter}
 }
 
+// recall returns the history of this address. It begins an empty one if there is none, or if the address has changed.
 func (h *localAddress) recall() addressHistory { return h.remember(func(*addressHistory) {}) }
 
+// remember changes the history of this address, saves it, and returns the result.
 func (h *localAddress) remember(change func(*addressHistory)) addressHistory {
 	return h.history.updateAddress(h.Resource, h.Address.Address, change)
 }
@@ -237,11 +257,12 @@ type tryResponse struct {
 	Routed bool
 }
 
+// tryFrom has a node send the requests. The response is empty if node is "", or runs a release that cannot send them.
 func (h *localAddress) tryFrom(ctx context.Context, node string, req tryRequest) (tryResponse, error) {
 	if node == "" {
 		return tryResponse{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, visitsTimeout*time.Duration(1+len(req.Requests)/parallelVisits))
+	ctx, cancel := context.WithTimeout(ctx, batchTimeout*time.Duration(1+len(req.Requests)/parallelVisits))
 	defer cancel()
 	got, err := tryRoute.Local(h.cfg.Node, h.try).Ask(ctx, h.cfg.Peers, node, req)
 	if previous.LacksRequest(err) {
@@ -268,7 +289,9 @@ func (c *Checker) try(ctx context.Context, req tryRequest) (got tryResponse, _ e
 	if req.Own {
 		to = ownAddress(ctx, a.Address)
 	}
-	if answersItself := !req.Own && a.Node != c.cfg.Node && client.IsLocal(to); answersItself || !to.IsValid() {
+	// A node that has the virtual IP without being its holder, as a real server may, would only reach itself.
+	answersItself := !req.Own && a.Node != c.cfg.Node && client.IsLocal(to)
+	if answersItself || !to.IsValid() {
 		return got, nil
 	}
 	got.Results = make([]client.Result, len(req.Requests))

@@ -126,7 +126,8 @@ func TestCertificateMustKeepItsName(t *testing.T) {
 	if v.hasLostName(wrong, []string{v.url}) {
 		t.Error("a certificate that was never for the site has lost its name")
 	}
-	if matched := []string{v.url, v.nameMark()}; !v.hasLostName(wrong, matched) || v.hasLostName(right, matched) {
+	matched := []string{v.url, v.nameMatchedEntry()}
+	if !v.hasLostName(wrong, matched) || v.hasLostName(right, matched) {
 		t.Error("only the certificate for another name must count")
 	}
 }

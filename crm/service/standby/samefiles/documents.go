@@ -15,8 +15,8 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file lists the document roots of web servers. They can be of any size, so a limit ends the listing instead of failing it,
-// and a file is read only when it has changed.
+// This file lists the document roots of web servers, so that the pages of two nodes can be compared. They can be of
+// any size, so a limit ends the listing instead of failing it, and a file is read only when it has changed.
 
 // The limits of one listing. A directory is listed whole or not at all, so that no file seems to be missing.
 const (
@@ -40,7 +40,7 @@ type documentCache struct {
 type documentLister struct {
 	*tree
 	found          Listing
-	known, current map[version]Entry
+	known, current map[version]Entry // the files of the last listing, and of this one
 	// entriesLeft and bytesLeft count down from the limits.
 	entriesLeft int
 	bytesLeft   int64
@@ -78,7 +78,8 @@ func (t *tree) addDocuments(ctx context.Context, found Listing, roots []string, 
 func (l *documentLister) skips(path string) bool {
 	comesAndGoes := isBackup(path) || filepath.Base(path) == ".well-known" // where an ACME client puts its proofs
 	mayDiffer := comesAndGoes || readiness.Covers(l.excepted, path) || l.excludes(path)
-	return mayDiffer || l.found[path].Kind != Absent || !utf8.ValidString(path)
+	isListed := l.found[path].Kind != Absent
+	return mayDiffer || isListed || !utf8.ValidString(path)
 }
 
 // children returns the paths in a directory, and charges them to the limits; false if they do not fit.
@@ -88,7 +89,7 @@ func (l *documentLister) children(dir string) (paths []string, fit bool) {
 		return nil, false
 	}
 	defer f.Close()
-	infos, err := f.Readdir(l.entriesLeft + 1)
+	infos, err := f.Readdir(l.entriesLeft + 1) // one more than fits, to notice that there are too many
 	var bytes int64
 	for _, info := range infos {
 		paths = append(paths, filepath.Join(dir, info.Name()))
@@ -96,7 +97,8 @@ func (l *documentLister) children(dir string) (paths []string, fit bool) {
 			bytes += info.Size()
 		}
 	}
-	if err != nil && err != io.EOF || len(infos) > l.entriesLeft || bytes > l.bytesLeft {
+	isUnreadable := err != nil && err != io.EOF // io.EOF means that the directory is empty
+	if isUnreadable || len(infos) > l.entriesLeft || bytes > l.bytesLeft {
 		return nil, false
 	}
 	l.entriesLeft, l.bytesLeft = l.entriesLeft-len(infos), l.bytesLeft-bytes

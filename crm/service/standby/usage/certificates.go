@@ -14,7 +14,8 @@ import (
 
 // certificatesIn returns the .pem files of a directory in /etc, for a server that loads all of them, as HAProxy does.
 func (s Server) certificatesIn(dir string) []string {
-	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.statPrerequisite(dir) == nil { // /etc/ssl/certs has only CAs
+	hasOnlyAuthorities := dir == "/etc/ssl/certs"
+	if !strings.HasPrefix(dir, "/etc/") || hasOnlyAuthorities || s.statPrerequisite(dir) == nil {
 		return nil
 	}
 	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing

@@ -9,13 +9,16 @@ import (
 	"systole/resources/servers"
 )
 
+// This file reads a server's sites, certificates and document roots from its configuration. The readiness checks need
+// them to know what clients ask for, and which pages a standby must have.
+
 // Offer is what a server offers to clients, according to its configuration.
 type Offer struct {
 	Sites        []Site
 	Certificates []readiness.Validity
 }
 
-// Offer reads the server's configuration.
+// Offer reads the server's configuration. It leaves out the certificates of which each machine has its own.
 func (s Server) Offer(ctx context.Context) (o Offer, _ error) {
 	c, err := s.configuration(ctx)
 	for _, path := range c.paths {

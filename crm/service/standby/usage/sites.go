@@ -29,7 +29,8 @@ type Listen struct {
 	TLS  bool
 }
 
-// ParseSites returns the sites in one file, in either syntax. A Site without Listens has the roots outside of any.
+// ParseSites returns the sites in one file, in either syntax. Document roots that are outside of any site are
+// returned as a Site without Listens.
 func ParseSites(text string) []Site {
 	return slices.DeleteFunc(slices.Concat(nginxSites(text), apacheSites(text)), func(s Site) bool { return s.Listens == nil && s.Roots == nil })
 }
@@ -42,9 +43,11 @@ var (
 	hostName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,252}$`) })
 )
 
+// nginxSites returns the server blocks for HTTP. One without a listen directive gets nginx's default, port 80.
 func nginxSites(text string) []Site {
 	sites := []Site{{}} // the first is for what is outside any server block
-	var blocks, words []string
+	var blocks []string // the heads of the open blocks, outermost first, such as "http", "server", "location /"
+	var words []string  // of the directive that is being read
 	for _, token := range nginxToken().FindAllString(text, -1) {
 		switch {
 		case token[0] == '#':
@@ -129,9 +132,9 @@ func apacheSites(text string) []Site {
 // addListen reads PORT, HOST:PORT or HOST. What is no TCP address gets port 0, at which nothing is ever asked.
 func (s *Site) addListen(at string, secure bool) {
 	host, port, err := net.SplitHostPort(at)
-	if _, notNumber := strconv.Atoi(at); notNumber == nil {
+	if _, numberErr := strconv.Atoi(at); numberErr == nil { // PORT
 		host, port = "*", at
-	} else if err != nil {
+	} else if err != nil { // HOST
 		host, port = strings.Trim(at, "[]"), "80"
 	}
 	number, _ := strconv.ParseUint(port, 10, 16)
