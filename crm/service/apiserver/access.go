@@ -19,7 +19,8 @@ import (
 	"systole/crm/config/redact"
 )
 
-// This file finds out who sends a request, and whether they may.
+// This file finds out who sends a request to the API, and whether they may use it. The sender (the peer) is a local
+// user, another node, or an account of the web console, on whose behalf the console's process asks.
 
 // ConnContext must be set as http.Server.ConnContext. It finds out who is at the other end of a new connection. If that is not
 // known, the peer has UID -1 and no node, and [Access] refuses it.
@@ -61,7 +62,8 @@ type Access struct {
 // user and hacluster. They do not apply to another node, which has already checked the requests that it forwards.
 func (a Access) limits(p api.Peer) bool {
 	privileged := p.UID == 0 || p.UID == a.UID || p.User == "hacluster"
-	return p.Account || a.CIB != nil && p.Node == "" && !privileged
+	isOrdinaryLocalUser := p.Node == "" && !privileged
+	return p.Account || (a.CIB != nil && isOrdinaryLocalUser)
 }
 
 // Allows reports whether a peer may use the API. It reads the members of the group from the system each time, so a change needs
@@ -70,9 +72,9 @@ func (a Access) Allows(p api.Peer) bool {
 	switch {
 	case p.Node != "":
 		return true
-	case p.Account:
+	case p.Account: // only where access lists can limit it
 		return a.CIB != nil
-	case p.UID < 0:
+	case p.UID < 0: // the peer is unknown
 		return false
 	case p.UID == 0 || p.UID == a.UID:
 		return true
@@ -127,7 +129,8 @@ func requester(r *http.Request) (api.Peer, error) {
 	case p.Node != "":
 		p.User = name
 	case r.Header.Get(api.AccountHeader) != "":
-		if p.UID != 0 && p.UID != os.Getuid() || name == "" {
+		isRootOrDaemon := p.UID == 0 || p.UID == os.Getuid()
+		if !isRootOrDaemon || name == "" {
 			return p, &api.Error{Code: api.CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of a console account", p.User)}
 		}
 		return api.Peer{User: name, UID: -1, GID: -1, Account: true}, nil

@@ -10,7 +10,7 @@ import (
 
 // This file turns errors into answers.
 
-// asError converts any error into an [Error].
+// asError converts any error into an [api.Error].
 func asError(err error) *api.Error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		return e

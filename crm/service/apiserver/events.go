@@ -14,9 +14,9 @@ import (
 
 // This file serves the history of the cluster ("crm history events"), also as a stream of new events.
 
-// eventQuery reads a query from the parameters of a request.
+// eventQuery reads a query from the parameters of a request. The error is about the first invalid one.
 func eventQuery(v url.Values) (q api.EventQuery, err error) {
-	at := func(name string) (t time.Time) {
+	parseTime := func(name string) (t time.Time) { // sets err
 		if text := v.Get(name); text != "" && err == nil {
 			if t, err = time.Parse(time.RFC3339, text); err != nil {
 				err = &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%s=%q is not a valid time; use the form 2026-03-09T04:05:06Z", name, text)}
@@ -24,7 +24,10 @@ func eventQuery(v url.Values) (q api.EventQuery, err error) {
 		}
 		return t
 	}
-	q = api.EventQuery{Since: at("since"), Until: at("until"), Node: v.Get("node"), Resource: v.Get("resource"), After: v.Get("after")}
+	q = api.EventQuery{
+		Since: parseTime("since"), Until: parseTime("until"),
+		Node: v.Get("node"), Resource: v.Get("resource"), After: v.Get("after"),
+	}
 	if text := v.Get("last"); text != "" && err == nil {
 		if q.Last, err = strconv.Atoi(text); err != nil || q.Last < 1 {
 			err = &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("last=%q is not a valid event count", text)}

@@ -16,7 +16,9 @@ import (
 	"systole/crm/service/inquiry"
 )
 
-// This file answers a restricted user's questions from the whole CIB, and masks the answers.
+// This file answers questions that need a plan, such as "what would this change do?" (package inquiry), for a user
+// whom access lists restrict. A plan is right only if it is made from the whole CIB, which that user cannot read. So
+// the daemon makes it, and removes from the answer what is hidden from the user.
 
 // inquiryTimeout bounds the processor time that one request takes from the daemon.
 const inquiryTimeout = 30 * time.Second
@@ -42,11 +44,12 @@ func (l aclBackend) inquire(ctx context.Context, r inquiry.Request) (any, error)
 	if answer == nil {
 		return nil, &api.Error{Code: api.CodeUsage, Message: "the daemon does not know this question; reload it after an upgrade"}
 	}
-	_, _, s, err := l.read(ctx, true)
+	const localCopy = true
+	_, _, s, err := l.read(ctx, localCopy)
 	if err != nil {
 		return nil, err
 	}
-	if s == nil {
+	if s == nil { // the user is no longer restricted
 		return nil, &api.Error{Code: api.CodeOld, Message: "your rights have just changed; repeat the command"}
 	}
 	c, err := l.caseOf(ctx, s, r)

@@ -17,7 +17,7 @@ func restoreSites(root *cib.Element, o RestoreOptions) (_ *cib.Element, commands
 	configuration := root.Child("configuration")
 	sites := catalog.StoredSites(configuration)
 	for _, site := range catalog.WithoutValues(root, o.Now) {
-		sites[site] = catalog.Stored{}
+		sites[site] = catalog.Stored{} // it has resources, but no stored values
 	}
 	byKey := func(a, b catalog.Site) int { return strings.Compare(a.Key(), b.Key()) }
 	for _, site := range slices.SortedFunc(maps.Keys(sites), byKey) {
@@ -28,7 +28,7 @@ func restoreSites(root *cib.Element, o RestoreOptions) (_ *cib.Element, commands
 			// An owner may have loaded such a site by hand, without a record, so it keeps its attributes. The empty
 			// set tells the template that the resources are its own.
 			configuration = site.Store(configuration, catalog.Stored{})
-		default:
+		default: // a new machine, so the node attributes that mark the site as prepared are removed
 			configuration = catalog.WithoutAttributes(configuration, site.Attributes())
 		}
 	}

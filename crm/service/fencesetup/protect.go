@@ -66,7 +66,7 @@ func Protect(
 	return protected, nil
 }
 
-// nobody is a [Person] who is told nothing, and is never asked.
+// nobody is a [Person] that discards all output. The embedded interface is nil, because Protect asks no questions.
 type nobody struct{ Person }
 
 func (nobody) Print(string) {}

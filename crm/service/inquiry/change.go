@@ -13,7 +13,8 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file has the questions about a change.
+// This file has the two questions about a change of the CIB: which actions it would cause ([Effect]), and what it
+// would move ([Move]).
 
 // Action is an action that the cluster would take.
 type Action struct {
@@ -42,13 +43,13 @@ var Effect = Question[struct{}, Actions]{"effect", func(_ context.Context, c Cas
 	return Actions{before, actionsUntilIdle(c.After, c.Now)}, nil
 }}
 
-// maxRounds is enough for a promotion that other resources wait for.
+// maxRounds bounds how many plans in a row are simulated. It is enough for a promotion that other resources wait for.
 const maxRounds = 4
 
 func actionsUntilIdle(root *cib.Element, now time.Time) (all []Action) {
 	rounds := planner.Settle(root, now, maxRounds)
 	for _, round := range rounds {
-		earlier := all
+		earlier := all // an action of an earlier round is not listed again
 		for _, c := range round.Plan.Plan.Changes {
 			if a := (Action{c.Verb, c.Subject, c.Detail, c.Reason, c.Blocked, c.Unplaced}); !slices.Contains(earlier, a) {
 				all = append(all, a)
@@ -71,7 +72,9 @@ func promotionsLeftToAgents(s *status.Status) (all []Action) {
 	}
 	for i := range s.Resources {
 		r := &s.Resources[i]
-		awaitsScore := r.Kind == model.Primitive && r.Promotable && len(r.Active) > 0 && r.Role != status.RolePromoted && !scored[r.BaseID]
+		runsUnpromoted := r.Kind == model.Primitive && r.Promotable && len(r.Active) > 0 &&
+			r.Role != status.RolePromoted
+		awaitsScore := runsUnpromoted && !scored[r.BaseID]
 		a := Action{Action: "Promote", Resource: r.BaseID, Detail: "where its agent chooses; then what depends on it starts"}
 		if awaitsScore && !slices.Contains(all, a) {
 			all = append(all, a)

@@ -11,6 +11,9 @@ import (
 	"systole/crm/view/explain"
 )
 
+// This file answers why a resource is where it is. Package explain sees only the CIB, so its suggestions are checked
+// here against the problems of the running cluster, and the unsafe ones are removed.
+
 // Subject is what to explain. Its fields are those of [explain.Question].
 type Subject struct {
 	Resource, Node string

@@ -12,6 +12,8 @@ import (
 	"systole/crm/view/analyze"
 )
 
+// This file answers what failures would cause. It simulates each of them with package analyze, in parallel.
+
 // Scenarios selects the failures to simulate. Its fields are those of [analyze.Options].
 type Scenarios struct {
 	Depth       int

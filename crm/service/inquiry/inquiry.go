@@ -53,10 +53,10 @@ type Question[In, Out any] struct {
 // Request is a question on its way to the daemon.
 type Request struct {
 	Name string
-	// Patch is the change, as the user sees it; "" if there is none.
+	// Patch is the change, against the part of the CIB that the user sees; "" if there is none.
 	Patch     string
-	Input     string
-	Arguments json.RawMessage
+	Input     string          // as in [Case]
+	Arguments json.RawMessage // the In of the [Question] with that Name
 }
 
 // Answerer answers a question whose arguments are JSON.

@@ -23,8 +23,9 @@ func LacksRequest(err error) bool {
 // riskEdition is the number by which release 1.4.0 knows the table of crm/control/risk.
 const riskEdition = 2
 
-// MissingMarks returns the change that marks a run of a node's daemon as current, or nil if its state has the marks, or is not yet
-// about that run. Release 1.4.0 takes a node without them for one of 1.1.0, and would divide the resources by that release's table.
+// MissingMarks returns the change that sets two marks in a node's state. Release 1.4.0 takes a node without them for
+// one of 1.1.0, and would divide the resources by that release's table. The marks name one run of the node's daemon,
+// its incarnation. The result is nil if the state has them already, or is not yet about that run.
 func MissingMarks(c *cib.CIB, node string, incarnation uint64) *command.Node {
 	record := command.RecordOf(c, node)
 	if !record.Online || record.Incarnation != incarnation {

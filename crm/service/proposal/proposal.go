@@ -45,7 +45,9 @@ func logOp(o api.CIBOperation) command.Op {
 // CheckSize returns an error if the proposal is too large for a change of the CIB with the root current. It builds nothing.
 func CheckSize(p api.Proposal, current *cib.Element) error {
 	if len(p.Operations) > MaxOperations {
-		return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf("the change has %d operations, but the limit is %d: split it into smaller changes", len(p.Operations), MaxOperations)}
+		message := fmt.Sprintf("the change has %d operations, but the limit is %d: split it into smaller changes",
+			len(p.Operations), MaxOperations)
+		return &api.Error{Code: api.CodeConfig, Message: message}
 	}
 	documents := make([]string, len(p.Operations))
 	for i, op := range p.Operations {

@@ -40,7 +40,8 @@ func (f *freeText) mask(root *cib.Element) *cib.Element {
 		}
 		f.addStrings(document)
 	}
-	return f.maskBelow(payloads.Mask(root), false)
+	const hasParameters = false // until maskBelow reaches the resources or the alerts
+	return f.maskBelow(payloads.Mask(root), hasParameters)
 }
 
 // addStrings records the strings of a JSON document, but not its keys. A receiver may repeat one in its refusal.
@@ -101,7 +102,7 @@ func (f *freeText) value(name, value string, isParameter bool) string {
 	case name == "description", name == "comment":
 		return f.description(value)
 	case hasStatements(name, value):
-		return statementWord().ReplaceAllStringFunc(value, f.statementWord)
+		return statementWord().ReplaceAllStringFunc(value, f.maskStatementWord)
 	case slices.Contains(listParameters, name):
 		return value
 	case !isParameter && !strings.HasPrefix(value, "/"): // such as a node's replication record
@@ -115,6 +116,7 @@ func (f *freeText) value(name, value string, isParameter bool) string {
 // isOption matches "-pX" and "--pin=X", but no negative number.
 var isOption = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--?[A-Za-z]`) })
 
+// description masks a text as a whole.
 func (f *freeText) description(text string) string {
 	f.masked = append(f.masked, text)
 	return redact.Masked
@@ -139,7 +141,7 @@ func (f *freeText) command(line string) string {
 func (f *freeText) addArguments(arguments string) {
 	for word := range strings.FieldsSeq(arguments) {
 		word = strings.Trim(word, `"'`)
-		if len(word) > 2 && word[0] == '-' && word[1] != '-' {
+		if isShortOptionWithValue := len(word) > 2 && word[0] == '-' && word[1] != '-'; isShortOptionWithValue {
 			f.masked = append(f.masked, word[2:])
 		}
 		_, assigned, _ := strings.Cut(word, "=")
@@ -164,7 +166,8 @@ func hasStatements(name, value string) bool {
 // statementWord matches a comment, or a word of a statement with its quoted parts. A quote that is not closed takes the rest.
 var statementWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#[^\n]*|(?s:"(?:\\.|[^"\\])*"?|'[^']*'?|[^\s;"'])+`) })
 
-func (f *freeText) statementWord(word string) string {
+// maskStatementWord masks a match of statementWord if it is a comment, an argument or a command.
+func (f *freeText) maskStatementWord(word string) string {
 	if strings.HasPrefix(word, "#") {
 		return "# " + redact.Masked
 	}

@@ -1,4 +1,6 @@
-// Package restarter finishes the restarts of resources whose command has not done so, because it was interrupted or killed.
+// Package restarter finishes a "crm resource restart" that was interrupted or killed, so that the resource does not
+// stay stopped. That command stops the resource with a mark (an element in the configuration; see package restart),
+// and deletes the mark to start it again. The restarter deletes the marks that are left once the cluster is idle.
 package restarter
 
 import (
@@ -20,8 +22,8 @@ import (
 const (
 	// minInterval is the least time between two checks of the configuration.
 	minInterval = time.Second
-	// commandsTurn lets a command that is still there see the stop, and go on by itself.
-	commandsTurn = time.Second
+	// commandGrace lets a command that is still running see the stop, and delete its mark itself.
+	commandGrace = time.Second
 	// idleTimeout ends the wait in a cluster that is never idle. A stop that has begun is completed all the same.
 	idleTimeout  = 30 * time.Second
 	writeTimeout = 30 * time.Second
@@ -60,8 +62,9 @@ func (r Restarter) Run(ctx context.Context) {
 	}
 }
 
+// finish waits until the cluster is idle, and deletes the marks. It tries again if another change has come first.
 func (r Restarter) finish(ctx context.Context, before *cib.CIB, marks []string) error {
-	if _, err := r.Backend.Settle(ctx, idleTimeout); err != nil || !wake.Sleep(ctx, commandsTurn) {
+	if _, err := r.Backend.Settle(ctx, idleTimeout); err != nil || !wake.Sleep(ctx, commandGrace) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)

@@ -12,6 +12,8 @@ import (
 	"systole/crm/api"
 )
 
+// This file is the command's side of a job: it starts the job through the daemon, and polls for its output.
+
 const (
 	pollInterval   = 100 * time.Millisecond
 	requestTimeout = 30 * time.Second
@@ -23,7 +25,8 @@ const (
 func newID() string { return fmt.Sprintf("%016X%s", time.Now().UnixNano(), rand.Text()) }
 
 // Run starts a job on a node, and copies what it writes to output until it has exited. If ctx ends, Run interrupts the
-// job, and waits until that has cleaned up. After an error, the job may still be running.
+// job, and waits until that has cleaned up. After an error, the job may still be running. order is the job's input,
+// which says what it is to do.
 func Run(ctx context.Context, c *api.Client, node string, order []byte, output io.Writer) error {
 	return run(ctx, node, order, output, func(ctx context.Context, r request) (p progress, err error) {
 		err = c.Do(ctx, http.MethodPost, AdminPath, r, &p)
@@ -51,8 +54,9 @@ func run(
 		default:
 			continue
 		}
-		wasInterrupted = wasInterrupted || r.Interrupt && r.Order == nil
-		lastAnswer, r.Order = time.Now(), nil
+		interruptArrived := r.Interrupt && r.Order == nil // a request that starts the job does nothing else
+		wasInterrupted = wasInterrupted || interruptArrived
+		lastAnswer, r.Order = time.Now(), nil // the job has started, so the next requests only poll
 		r.Offset += int64(len(p.Output))
 		if _, err := output.Write(p.Output); err != nil || p.Ended {
 			return err

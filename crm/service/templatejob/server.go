@@ -22,7 +22,7 @@ import (
 	"systole/resources"
 )
 
-// A job is the program crm with these arguments. It reads its order from OrderFD, and writes to OutputFD.
+// A job is the process "crm template work". It reads its order (what it is to do) from OrderFD, and writes to OutputFD.
 const (
 	Command  = "work"
 	OrderFD  = 3
@@ -108,7 +108,8 @@ func (s *Server) start(ctx context.Context, outputFile string, order []byte) err
 		return err
 	}
 	defer output.Close()
-	if err := unix.Flock(int(output.Fd()), unix.LOCK_EX); err != nil { // the job inherits the lock
+	// The job inherits this lock and holds it until it exits, which is how follow knows whether it still runs.
+	if err := unix.Flock(int(output.Fd()), unix.LOCK_EX); err != nil {
 		return err
 	}
 	orderReader, orderWriter, err := os.Pipe()
@@ -149,6 +150,7 @@ func (s *Server) removeEndedJobs() {
 // maxOutput is the most that one answer has.
 const maxOutput = 256 << 10
 
+// follow returns a job's output from r.Offset on, and interrupts the job if r asks for that.
 func follow(outputFile string, r request) (progress, error) {
 	output, err := os.Open(outputFile)
 	if errors.Is(err, os.ErrNotExist) {
@@ -157,7 +159,8 @@ func follow(outputFile string, r request) (progress, error) {
 		return progress{}, err
 	}
 	defer output.Close()
-	hasExited := unix.Flock(int(output.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil // before reading, so nothing is missed
+	// The lock is free once the job has exited. It is tested before the output is read, so that none is missed.
+	hasExited := unix.Flock(int(output.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil
 	if r.Interrupt && !hasExited {
 		text, _ := os.ReadFile(pidFile(outputFile))
 		if pid, err := strconv.Atoi(string(text)); err == nil && pid > 1 {

@@ -13,8 +13,9 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file has the values of sites stored in the cluster, if only their machines have them. Releases up to 1.4.0 kept
-// them there, where no backup of the cluster finds them.
+// This file copies the values of sites (the settings of the services that crm template has set up) from their machines
+// into the cluster's configuration, which is called taking them in. Releases up to 1.4.0 kept the values only on the
+// machines, where no backup of the cluster finds them.
 
 // TakeInOrder is the order of the job that does it. The job skips a site while one of its machines runs such a release.
 const TakeInOrder = `{"task":"take-in"}`

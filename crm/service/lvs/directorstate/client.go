@@ -8,7 +8,7 @@ import (
 	"systole/crm/api"
 )
 
-// This file has the answer of the API, and asks for it.
+// This file asks the daemon's API for the state of the IPVS directors (load balancers), and has the types of its reply.
 
 // Node has the IPVS directors on one node.
 type Node struct {
