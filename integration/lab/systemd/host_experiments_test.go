@@ -33,9 +33,10 @@ const idleFor = 10 * time.Second
 
 var (
 	withAddress = []string{vipEntrant, keepalivedEntrant}
+	withTuned   = []string{vipEntrant, keepalivedEntrant, tunedEntrant}
 
 	experiments = []experiment{
-		{name: "idle", entrants: withAddress, measure: measureIdle, once: true, rows: []row{
+		{name: "idle", entrants: withTuned, measure: measureIdle, once: true, rows: []row{
 			{"idle active node: processor time", percent, 0},
 			{"idle active node: wake-ups", perSecond, 0},
 			{"idle active node: packets sent", perSecond, 0},
@@ -48,7 +49,7 @@ var (
 		timed("planned move of the address", time.Second, measureMove, withAddress...),
 		timed("planned move of a `lamp-pair` site", time.Second, measureMove, lampEntrant),
 		timed("hung server", 0, measureHang, withAddress...),
-		timed("failover after a power cut", 0, measurePowerCut, withAddress...),
+		timed("failover after a power cut", 0, measurePowerCut, withTuned...),
 	}
 )
 

@@ -61,35 +61,45 @@ func median(readings []reading) reading {
 	return middle
 }
 
+// systoleColumn is the column of all entrants with Systole. The others have their own name.
+const systoleColumn = "Systole"
+
 type cell struct {
-	row  string
-	ours bool // Systole's, not keepalived's
-	host hostKind
+	row, column string
+	host        hostKind
 }
 
 type results map[cell]reading
 
 func (rs results) table(chosen []experiment) string {
 	var table strings.Builder
-	table.WriteString("| | Systole, empty | Systole, large | aim | keepalived, empty | keepalived, large |\n")
-	table.WriteString("|---|---|---|---|---|---|\n")
+	table.WriteString("| | Systole, empty | Systole, large | aim |")
+	peers := []string{keepalivedEntrant, tunedEntrant}
+	for _, peer := range peers {
+		fmt.Fprintf(&table, " %[1]s, empty | %[1]s, large |", peer)
+	}
+	table.WriteString("\n" + strings.Repeat("|---", 4+2*len(peers)) + "|\n")
 	for _, x := range chosen {
 		for _, r := range x.rows {
-			peer := "– | –"
-			if slices.Contains(x.entrants, keepalivedEntrant) {
-				peer = rs.figures(r, false)
+			cells := []string{r.name, rs.figures(r, systoleColumn), rs.aim(r)}
+			for _, peer := range peers {
+				if slices.Contains(x.entrants, peer) {
+					cells = append(cells, rs.figures(r, peer))
+				} else {
+					cells = append(cells, "– | –")
+				}
 			}
-			fmt.Fprintf(&table, "| %s | %s | %s | %s |\n", r.name, rs.figures(r, true), rs.aim(r), peer)
+			fmt.Fprintf(&table, "| %s |\n", strings.Join(cells, " | "))
 		}
 	}
 	return table.String()
 }
 
 // figures returns the two cells of a contestant.
-func (rs results) figures(r row, ours bool) string {
+func (rs results) figures(r row, column string) string {
 	cells := []string{"not measured", "not measured"}
 	for i, host := range []hostKind{emptyHost, largeHost} {
-		if found, ok := rs[cell{r.name, ours, host}]; ok {
+		if found, ok := rs[cell{r.name, column, host}]; ok {
 			cells[i] = found.in(r.unit)
 		}
 	}
@@ -97,8 +107,8 @@ func (rs results) figures(r row, ours bool) string {
 }
 
 func (rs results) aim(r row) string {
-	empty := rs[cell{r.name, true, emptyHost}]
-	large, measured := rs[cell{r.name, true, largeHost}]
+	empty := rs[cell{r.name, systoleColumn, emptyHost}]
+	large, measured := rs[cell{r.name, systoleColumn, largeHost}]
 	switch {
 	case !measured:
 		return "–"
@@ -123,7 +133,10 @@ func TestAimOfLargeHost(t *testing.T) {
 		{"two slow trials", 0, []reading{{value: 9}, {value: 2}, {value: 4}}, "**missed**"},
 		{"a check that gives up once", 0, []reading{{1, "UNKNOWN"}, {value: 2}, {value: 2}}, "**missed**"},
 	} {
-		rs := results{{c.name, true, emptyHost}: {value: 2}, {c.name, true, largeHost}: median(c.large)}
+		rs := results{
+			{c.name, systoleColumn, emptyHost}: {value: 2},
+			{c.name, systoleColumn, largeHost}: median(c.large),
+		}
 		if got := rs.aim(row{c.name, seconds, c.allowance}); got != c.want {
 			t.Errorf("%s: %v against 2 s is %s, want %s", c.name, c.large, got, c.want)
 		}

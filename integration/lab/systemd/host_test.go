@@ -24,6 +24,7 @@ type entrant struct {
 const (
 	vipEntrant        = "vip"
 	keepalivedEntrant = "keepalived"
+	tunedEntrant      = "keepalived-tuned" // it notices a failure as soon as Systole does
 	lampEntrant       = "lamp-pair"
 )
 
@@ -37,6 +38,10 @@ var entrants = []entrant{
 		contestant: contestant{keepalivedEntrant, "vrrp", nginx, installKeepalived, keepalived},
 		root:       "SYSTOLE_ROOT", idlePort: 80,
 		move: "systemctl stop keepalived", afterMove: "systemctl start keepalived",
+	},
+	{
+		contestant: contestant{tunedEntrant, "tuned", nginx, installTunedKeepalived, keepalived},
+		root:       "SYSTOLE_ROOT", idlePort: 80,
 	},
 	{
 		contestant: contestant{lampEntrant, "lamp", busierLAMP(), installLAMPBesideNginx, systole},
@@ -147,8 +152,12 @@ func (b hostBenchmark) repeat(t *testing.T, h *hosts, x experiment, kind hostKin
 		}
 	}
 	h.checkSize(t)
+	column := h.entrant.name
+	if h.manager == systole {
+		column = systoleColumn
+	}
 	for i, r := range x.rows {
-		b.results[cell{r.name, h.manager == systole, kind}] = median(readings[i])
+		b.results[cell{r.name, column, kind}] = median(readings[i])
 	}
 }
 

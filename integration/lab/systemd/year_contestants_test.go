@@ -95,6 +95,7 @@ vrrp_instance site {
 	interface eth0
 	virtual_router_id 51
 	priority %d
+	%s
 	virtual_ipaddress {
 		{vip}/24
 	}
@@ -104,9 +105,16 @@ vrrp_instance site {
 }
 `
 
-func installKeepalived(t *testing.T, p *pair) {
+func installKeepalived(t *testing.T, p *pair) { installKeepalivedWith(t, p, "") }
+
+// installTunedKeepalived takes over after 0.36 s of silence, which is near the default of detect-within.
+func installTunedKeepalived(t *testing.T, p *pair) {
+	installKeepalivedWith(t, p, "version 3\n\tadvert_int 0.1")
+}
+
+func installKeepalivedWith(t *testing.T, p *pair, timers string) {
 	for i, m := range p.machines {
-		must(t, m.write("/etc/keepalived/keepalived.conf", fmt.Sprintf(p.expand(keepalivedConf), 101-i)))
+		must(t, m.write("/etc/keepalived/keepalived.conf", fmt.Sprintf(p.expand(keepalivedConf), 101-i, timers)))
 	}
 	p.onBoth(t, "repack keepalived; systemctl enable --now keepalived")
 }
