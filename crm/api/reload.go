@@ -22,6 +22,8 @@ func OutlastingReloads(ctx context.Context) context.Context {
 	return context.WithValue(ctx, outlastsReloadsKey{}, true)
 }
 
+// repeatDuringReload calls send. In a context from [OutlastingReloads], it calls it again for up to reloadTimeout, as
+// long as the error could be due to a reload.
 func repeatDuringReload(ctx context.Context, send func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 	body, err := send()
 	if ctx.Value(outlastsReloadsKey{}) == nil {

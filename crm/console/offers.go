@@ -11,12 +11,14 @@ import (
 	"systole/crm/planning/status"
 )
 
-// This file decides which buttons a resource gets. One that could not do what it says is not offered.
+// This file decides which buttons the console shows for a resource. An offer is the name of a button's action, such as
+// "stop"; act.go has the command for each. An action that could not do what it says is not offered.
 
 // addOffers fills in the offers of the rows and their cells.
 func addOffers(o *Overview, s *status.Status) {
 	v := effective.Read(s.Source, s.Now)
-	stopped := map[string]bool{}
+	stopped := map[string]bool{} // by row ID; a group's row comes before those of its members
+	hasManualConstraint := func(id string) bool { return change.ManualConstraints(s.Source, id) != nil }
 	for i := range o.Rows {
 		row := &o.Rows[i]
 		stopped[row.ID] = row.Stopped
@@ -27,7 +29,7 @@ func addOffers(o *Overview, s *status.Status) {
 		if row.Failed {
 			row.Offers = append(row.Offers, "cleanup")
 		}
-		if slices.ContainsFunc(change.WithMembers(s.Source, row.ID), func(id string) bool { return change.ManualConstraints(s.Source, id) != nil }) {
+		if slices.ContainsFunc(change.WithMembers(s.Source, row.ID), hasManualConstraint) {
 			row.Offers = append(row.Offers, "clear")
 		}
 		if row.Unmanaged {
@@ -41,13 +43,16 @@ func addOffers(o *Overview, s *status.Status) {
 			row.Offers = append(row.Offers, "start")
 		}
 		row.Offers = append(row.Offers, "unmanage")
-		if row.In == "" && !row.Stopped { // a member moves only with its group
+		isTopLevel := row.In == "" // a member moves only with its group
+		if isTopLevel && !row.Stopped {
 			addMoves(row, o.Nodes, v)
 		}
 	}
 }
 
-// offersToResume returns the action that undoes a resource's own setting. It is none if its node or the cluster is in maintenance.
+// offersToResume returns the action that puts an unmanaged resource back under the cluster's control: "manage" ends its
+// maintenance, and "resume" undoes is-managed=false. There is none if the cause is not the resource's own setting, but
+// the maintenance of its node or of the cluster.
 func offersToResume(v *effective.View, r effective.Resource) []string {
 	own := v.Values(r.Source, "meta_attributes")
 	isManaged, isSet := cib.ParseBool(own["is-managed"])
@@ -64,18 +69,19 @@ func offersToResume(v *effective.View, r effective.Resource) []string {
 func addMoves(row *Row, nodes []Node, v *effective.View) {
 	for i, n := range nodes {
 		switch cell := &row.Cells[i]; {
-		case !n.Online || n.Standby || n.Maintenance:
+		case !n.Online || n.Standby || n.Maintenance: // the node can take nothing
 		case row.Kind == "clone":
 			if cell.State == "unpromoted" {
 				cell.Offer = "promote"
 			}
-		case cell.State == "" && !isKeptOff(v, row, n.Name):
+		case cell.State == "" && !isKeptOff(v, row, n.Name): // an empty state means "not active here"
 			cell.Offer = "move"
 		}
 	}
 }
 
-// isKeptOff reports whether a constraint that a move would not remove bans a part of a resource from a node.
+// isKeptOff reports whether one of a row's primitives is banned from a node, and would still be after a move. A move
+// removes only the bans that a command has put on the resource itself.
 func isKeptOff(v *effective.View, row *Row, node string) bool {
 	return slices.ContainsFunc(row.Parts, func(id string) bool {
 		part, found := v.Resource(id)

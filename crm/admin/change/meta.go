@@ -24,10 +24,14 @@ func MetaOwner(root *cib.Element, id string) (*cib.Element, error) {
 	return e, nil
 }
 
-// WithMeta sets a meta attribute of a resource. In a group or clone it also deletes the members' own values, which would override
-// the new one. If keeps is not nil and returns true for a member's value, that value stays, unless the member is directly in a
-// clone.
-func WithMeta(root *cib.Element, id, name, value string, keeps func(value string) bool, now time.Time) (*cib.Element, error) {
+// WithMeta sets a meta attribute of a resource. In a group or clone it also deletes the members' own values, which
+// would override the new one.
+//
+// keepsMemberValue may be nil. If it returns true for a member's value, that value stays, unless the member is directly
+// in a clone.
+func WithMeta(
+	root *cib.Element, id, name, value string, keepsMemberValue func(value string) bool, now time.Time,
+) (*cib.Element, error) {
 	owner, err := MetaOwner(root, id)
 	if err != nil {
 		return nil, err
@@ -35,7 +39,7 @@ func WithMeta(root *cib.Element, id, name, value string, keeps func(value string
 	if owner.Name() == "primitive" {
 		return putMeta(root, owner.ID(), name, value, now), nil
 	}
-	var members []string
+	var cleared []string // the members whose own value was dropped
 	v := effective.Read(root, now)
 	for _, r := range v.Resources() {
 		if !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == owner.ID() }) {
@@ -43,17 +47,18 @@ func WithMeta(root *cib.Element, id, name, value string, keeps func(value string
 		}
 		memberOwner, _ := MetaOwner(root, r.ID)
 		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); pair == nil {
+			continue // the member has no value of its own
+		}
+		isDirectlyInClone := memberOwner.ID() != r.ID
+		if keepsMemberValue != nil && !isDirectlyInClone && keepsMemberValue(v.Meta(r)[name]) {
 			continue
 		}
-		if keeps != nil && memberOwner.ID() == r.ID && keeps(v.Meta(r)[name]) {
-			continue
-		}
-		members = append(members, r.ID)
+		cleared = append(cleared, r.ID)
 		root = DropMeta(root, r.ID, name)
 	}
 	root = putMeta(root, owner.ID(), name, value, now)
 	v = effective.Read(root, now)
-	for _, id := range members { // a value from a template or an id-ref cannot be deleted here, so override it
+	for _, id := range cleared { // a value from a template or an id-ref cannot be deleted here, so override it
 		if r, _ := v.Resource(id); v.Meta(r)[name] != value {
 			root = putMeta(root, id, name, value, now)
 		}

@@ -24,9 +24,10 @@ import (
 
 const (
 	// promotionTimeout is how long a service may stay down in an idle cluster.
-	// An agent may need time to raise its score.
+	// An agent may need time to raise its promotion score.
 	promotionTimeout = 15 * time.Second
-	// answerTimeout outlasts the warm-up that the daemon gives the server behind an address.
+	// answerTimeout is how long the client check may stay without a result after the move. It outlasts the warm-up
+	// that the daemon gives the server behind an address.
 	answerTimeout = time.Minute
 	// baselineTimeout bounds the client check before a move, which must not hold up the move from a sick node.
 	baselineTimeout = 10 * time.Second
@@ -56,11 +57,12 @@ func WatchMove(ctx context.Context, src *source.Source, before *cib.Element, mov
 	return w
 }
 
-// soundAddresses returns the client checks without a fault. If the daemon cannot be asked, only monitors count.
+// soundAddresses returns, by resource ID, the client checks that have a result and no fault. It is empty if the daemon
+// cannot be asked; the move is then judged by the resources' monitors alone.
 func soundAddresses(ctx context.Context, src *source.Source, resources []string) map[string]readiness.Finding {
 	findings, _ := clientChecks(ctx, src, standby.ServedRequest{Resources: resources})
 	// The last finding for a service that has only just started or recovered does not show yet that it works.
-	if slices.ContainsFunc(findings, func(f readiness.Finding) bool { return !isReached(f) }) {
+	if slices.ContainsFunc(findings, func(f readiness.Finding) bool { return !reachedServer(f) }) {
 		ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
 		defer cancel()
 		fresh, _ := clientChecks(ctx, src, standby.ServedRequest{Resources: resources, Fresh: true})
@@ -77,8 +79,8 @@ func soundAddresses(ctx context.Context, src *source.Source, resources []string)
 	return sound
 }
 
-// isReached reports whether a client check has got through to a server, and has found no fault.
-func isReached(f readiness.Finding) bool {
+// reachedServer reports whether a client check has got through to a server, and has found no fault.
+func reachedServer(f readiness.Finding) bool {
 	return f.IsSound() && (f.Verdict != readiness.NotChecked || f.PortIsOpen)
 }
 
@@ -101,7 +103,7 @@ func (w *MoveWatch) AwaitFailure(
 ) (failure string, _ error) {
 	lastBusy := time.Now()
 	var firstClientCheck time.Time
-	clientsWereServed := false // in the previous round
+	clientsWereServed := false // in the previous iteration
 	for {
 		asked := time.Now()
 		now, err := idleStatus(ctx, src)
@@ -113,7 +115,8 @@ func (w *MoveWatch) AwaitFailure(
 		}
 		down := w.firstDown(now)
 		allRun := down == ""
-		if failed := w.failedOnTarget(now, goalWasMissed || !allRun); failed != "" {
+		somethingIsWrong := goalWasMissed || !allRun
+		if failed := w.failedOnTarget(now, somethingIsWrong); failed != "" {
 			return failed, nil
 		}
 		neverLeft := !allRun && w.isStuck(now)
@@ -125,9 +128,9 @@ func (w *MoveWatch) AwaitFailure(
 			return "", unsatisfied(missedGoals(now, goals))
 		case !allRun && time.Since(lastBusy) > promotionTimeout:
 			return down, nil
-		case !allRun:
+		case !allRun: // the service may still come up
 			clientsWereServed = false
-		default:
+		default: // all services run, but no client check has confirmed that yet
 			if firstClientCheck.IsZero() {
 				firstClientCheck = time.Now()
 			}
@@ -135,7 +138,8 @@ func (w *MoveWatch) AwaitFailure(
 			if fault != "" {
 				return fault, nil
 			}
-			if clientsWereServed = unknown == ""; clientsWereServed {
+			clientsWereServed = unknown == ""
+			if clientsWereServed {
 				// Read the status once more: the answer may have come from a service that has already moved back.
 				continue
 			}
@@ -203,8 +207,8 @@ func (w *MoveWatch) isStuck(now *status.Status) bool {
 
 // checkAsClient has the addresses checked, and returns the first fault, or else the first check without a result.
 func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *status.Status) (fault, unknown string) {
-	addresses := slices.Sorted(maps.Keys(w.addresses))
-	findings, err := clientChecks(ctx, src, standby.ServedRequest{Resources: addresses, Fresh: true})
+	unreported := slices.Sorted(maps.Keys(w.addresses)) // an address is removed once its finding has been read
+	findings, err := clientChecks(ctx, src, standby.ServedRequest{Resources: unreported, Fresh: true})
 	if err != nil {
 		return "", source.Message(err)
 	}
@@ -212,16 +216,16 @@ func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *
 		if _, faulty := f.Problem(); faulty {
 			return fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail), ""
 		}
-		provesLessThanBefore := isReached(w.addresses[f.Resource]) && !isReached(f)
+		provesLessThanBefore := reachedServer(w.addresses[f.Resource]) && !reachedServer(f)
 		isInconclusive := !f.Verdict.Concludes() || provesLessThanBefore
 		if isInconclusive && unknown == "" {
 			unknown = f.String()
 		}
-		addresses = slices.DeleteFunc(addresses, func(id string) bool { return id == f.Resource })
+		unreported = slices.DeleteFunc(unreported, func(id string) bool { return id == f.Resource })
 	}
 	// The daemon leaves an address out while it, or a resource behind it, does not run normally.
-	if unknown == "" && len(addresses) > 0 && !w.wasStopped(now) {
-		unknown = addresses[0] + " or a resource behind it is not running normally"
+	if unknown == "" && len(unreported) > 0 && !w.wasStopped(now) {
+		unknown = unreported[0] + " or a resource behind it is not running normally"
 	}
 	return "", unknown
 }
@@ -248,7 +252,8 @@ func (w *MoveWatch) NotHome(ctx context.Context, src *source.Source) (homes []Ho
 	before, current := primitivesIn(w.before, "").byID(), primitivesIn(now, "").byID()
 	for _, id := range w.services {
 		nodes, r := before[id].servingNodes(), before[id].instances[0]
-		if len(nodes) != 1 || current[id].disabled() || slices.Contains(current[id].servingNodes(), nodes[0]) {
+		hasHome := len(nodes) == 1
+		if !hasHome || current[id].disabled() || slices.Contains(current[id].servingNodes(), nodes[0]) {
 			continue
 		}
 		home := Home{Resource: w.before.Resources[w.before.Top(r.Index)].ID, Node: nodes[0], Promoted: r.Promotable}

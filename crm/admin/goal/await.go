@@ -12,8 +12,13 @@ import (
 	"systole/crm/planning/status"
 )
 
-// Await waits until the cluster is idle, and returns its CIB. The error has exit status 113 if a goal was missed, or if there are
-// [regressions] since the CIB before; the CIB is nil after any other error.
+// This file waits until the cluster has carried out a change, and then checks the result against the command's goals
+// (see [Goal]).
+
+// Await waits until the cluster is idle, and returns its CIB. before is the root of the CIB before the change.
+//
+// The error has exit status 113 if a goal was missed, or if the change has broken something else (see [regressions]).
+// The CIB is returned with that error, but is nil after any other.
 func Await(ctx context.Context, src *source.Source, before *cib.Element, goals ...Goal) (*cib.CIB, error) {
 	if err := Idle(ctx, src); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ const (
 // to report. The error has exit status 113 if waiting does not help.
 func AwaitData(ctx context.Context, src *source.Source, node string, report func(string)) error {
 	var state, reported string // the current description of the backlog, and the last line of progress
-	var changedAt, reportedAt time.Time
+	var progressedAt, reportedAt time.Time
 	for {
 		backlog, isBehind, err := worstBacklog(ctx, src, node)
 		if err != nil {
@@ -40,10 +40,12 @@ func AwaitData(ctx context.Context, src *source.Source, node string, report func
 			}
 			return nil
 		}
-		if now := describe(backlog, node); now != state || backlog.Prospect == readiness.Copying {
-			state, changedAt = now, time.Now()
+		current := describe(backlog, node)
+		isProgressing := current != state || backlog.Prospect == readiness.Copying
+		if isProgressing {
+			state, progressedAt = current, time.Now()
 		}
-		if backlog.Prospect == readiness.Hopeless || time.Since(changedAt) > stallTimeout {
+		if backlog.Prospect == readiness.Hopeless || time.Since(progressedAt) > stallTimeout {
 			return exit.Errorf(exit.Unsatisfied, `%s is not ready to take over: %s; see "crm health"`, node, state)
 		}
 		if time.Since(reportedAt) >= progressInterval {

@@ -1,5 +1,8 @@
-// Package precheck finds what would make a move, a ban or a standby end in an outage, while the service still runs. The shell, and
-// through it the console, and the templates call it before they commit.
+// Package precheck finds what would make a move, a ban or a standby end in an outage, while the service still runs.
+// Each such reason is a blocker. The shell (also on behalf of the console) and the templates call it before they
+// commit.
+//
+// There are two steps: [Predict] simulates the change, and [Check] asks the nodes. [Blockers] takes both.
 package precheck
 
 import (
@@ -13,12 +16,18 @@ import (
 	"systole/crm/service/standby"
 )
 
-// Blockers simulates a change, and has the nodes check their part in it. With intendsOutage, a service that would run nowhere is none.
-func Blockers(ctx context.Context, src *source.Source, change inquiry.Case, intendsOutage bool, destinations ...readiness.Destination) []readiness.Blocker {
+// Blockers simulates a change, and has the nodes check their part in it. For the parameters, see [Predict].
+func Blockers(
+	ctx context.Context, src *source.Source, change inquiry.Case,
+	intendsOutage bool, destinations ...readiness.Destination,
+) []readiness.Blocker {
 	return Check(ctx, src, change, Predict(ctx, src, change, intendsOutage, destinations...))
 }
 
 // Predict returns what a change would start and stop, and the blockers that follow from the CIB alone.
+//
+// If intendsOutage is true, a service that would run nowhere is not a blocker. destinations are the nodes to which the
+// user has asked resources to go, if any.
 func Predict(
 	ctx context.Context, src *source.Source, change inquiry.Case,
 	intendsOutage bool, destinations ...readiness.Destination,
@@ -51,6 +60,8 @@ func Predict(
 func Check(ctx context.Context, src *source.Source, change inquiry.Case, p inquiry.Prediction) []readiness.Blocker {
 	found, isAnswered := askNodes(ctx, src, p.Move)
 	if !isAnswered {
+		// The only blocker then says that the nodes were not checked. So one of them may have a newer release of a
+		// server, which would convert its data and make the move irreversible.
 		found[0].OneWay = readiness.Read(change.Before, change.Now).MayConvertData(p.Move, p.Move.Nodes()...)
 	}
 	return slices.Concat(p.Blockers, found)
@@ -62,10 +73,10 @@ func AskNodes(ctx context.Context, src *source.Source, move readiness.Move) []re
 	return found
 }
 
-// askNodes returns one blocker that says so if the daemon has not answered.
+// askNodes is like [AskNodes]. If the daemon does not answer, it returns exactly one blocker, which says so.
 func askNodes(ctx context.Context, src *source.Source, move readiness.Move) (_ []readiness.Blocker, isAnswered bool) {
 	client, err := src.Client()
-	if err != nil || len(move.Nodes()) == 0 {
+	if err != nil || len(move.Nodes()) == 0 { // there is no running cluster, or no node to ask
 		return nil, true
 	}
 	found, err := standby.Blockers(ctx, client, move)

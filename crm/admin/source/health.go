@@ -18,7 +18,7 @@ import (
 func (s *Source) Health(ctx context.Context) (v verdict.Verdict, _ error) {
 	if s.client != nil {
 		err := WithExitCode(s.client.Do(ctx, http.MethodGet, api.PathHealth, nil, &v))
-		if exit.Of(err) == exit.Software {
+		if exit.Of(err) == exit.Software { // as from a daemon that does not know this path
 			return s.healthBeforeReload(ctx)
 		}
 		return v, err

@@ -100,8 +100,8 @@ func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []stri
 	return err
 }
 
-// mirrorParameters returns those of the primitive that manages a DRBD resource.
-// A template protects a mirror before it has one.
+// mirrorParameters returns the parameters of the primitive that manages a DRBD resource. If there is none, it returns
+// only the name, because a template protects a mirror before it creates the primitive.
 func mirrorParameters(doc *cib.CIB, name string, now time.Time) map[string]string {
 	view := effective.Read(doc.Root(), now)
 	for _, r := range view.Resources() {
@@ -146,12 +146,13 @@ func acceptLoss(ctx context.Context, c *shell.Call, name string) error {
 	if err := moveHold(ctx, c, doc, mirror, disk); err != nil {
 		return err
 	}
+	// The agent forces the promotion if the accepted time equals the one since which the disk may lack writes.
 	since := disk.Apart.Format(time.RFC3339)
 	score := "1" // the agent would set a score only at its next monitor
-	atOnce := api.Millis(0)
+	noDelay := api.Millis(0)
 	for _, update := range []api.AttrUpdate{
-		{Node: disk.Node, Name: resources.MirrorLossAccepted.Attribute(name), Value: &since, Dampen: &atOnce},
-		{Node: disk.Node, Name: mirror.ScoreAttribute(), Value: &score, Dampen: &atOnce},
+		{Node: disk.Node, Name: resources.MirrorLossAccepted.Attribute(name), Value: &since, Dampen: &noDelay},
+		{Node: disk.Node, Name: mirror.ScoreAttribute(), Value: &score, Dampen: &noDelay},
 	} {
 		if err := client.UpdateAttr(ctx, update); err != nil {
 			return source.WithExitCode(err)
@@ -179,7 +180,8 @@ func moveHold(ctx context.Context, c *shell.Call, doc *cib.CIB, mirror readiness
 	return err
 }
 
-// remainingDisk returns the disk whose promotion only an administrator can allow.
+// remainingDisk returns the named mirror and its only running disk, whose promotion only an administrator can allow. It
+// fails if a disk can be promoted anyway, if there are several, or if the disk has no complete copy of the data.
 func remainingDisk(all []readiness.Mirror, name string) (m readiness.Mirror, d readiness.Disk, _ error) {
 	at := slices.IndexFunc(all, func(m readiness.Mirror) bool { return m.Name == name })
 	if at < 0 {

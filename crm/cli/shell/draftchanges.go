@@ -10,7 +10,8 @@ import (
 	"systole/crm/config/redact"
 )
 
-// This file describes a draft's changes word by word, for a plan in which whole objects would hide them.
+// This file describes the changes in a draft (a configuration that is edited, but not yet committed) word by word. The
+// plan of "crm template" shows them so, because a small change is hard to spot in the text of a whole object.
 
 // Changes returns a line for each object that is added or deleted, and for each changed place in the others, such as
 // "vip: params ip=192.0.2.10 becomes ip=192.0.2.20". Secrets are masked.
@@ -44,9 +45,11 @@ func wordsOfObject(text string) (words []string) {
 	return words
 }
 
+// changedWords describes each run of words that differs, such as "meta gets priority=10".
 func changedWords(before, after []string) (changes []string) {
 	for _, edit := range lcs.DiffLines(before, after) {
-		removed, added := strings.Join(before[edit.Start:edit.End], " "), strings.Join(after[edit.ReplStart:edit.ReplEnd], " ")
+		removed := strings.Join(before[edit.Start:edit.End], " ")
+		added := strings.Join(after[edit.ReplStart:edit.ReplEnd], " ")
 		switch section := sectionAt(before[:edit.Start]); {
 		case removed == "":
 			changes = append(changes, section+"gets "+added)

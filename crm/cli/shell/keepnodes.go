@@ -13,8 +13,8 @@ import (
 // This file keeps the node attributes that record the state of a machine when a file is loaded. A file from version
 // control knows nothing of today's work on a machine, nor of the services for which "crm template" has prepared it.
 
-// keepNodeStates gives the nodes of a loaded draft the standby and maintenance settings and the templates' marks that
-// they had in before, unless the input has set them.
+// keepNodeStates copies three kinds of node attribute from the CIB before into a loaded draft: standby, maintenance,
+// and those from [templateMarks]. An attribute that the input has set keeps the input's value.
 func (sh *Shell) keepNodeStates(e *editSession, before *cib.Element) {
 	root := e.root()
 	modes := []string{standbyAttribute, "maintenance"}
@@ -23,20 +23,21 @@ func (sh *Shell) keepNodeStates(e *editSession, before *cib.Element) {
 		node := old.Get("uname")
 		for _, name := range names {
 			setting := change.Attr{Tag: "instance_attributes", Name: name}
-			had, loaded := change.Find(old, setting), change.Node(root, node)
-			if len(had) == 0 || loaded == nil || len(change.Find(loaded, setting)) > 0 {
+			oldValues, loadedNode := change.Find(old, setting), change.Node(root, node)
+			isMissingFromInput := len(oldValues) > 0 && loadedNode != nil && len(change.Find(loadedNode, setting)) == 0
+			if !isMissingFromInput {
 				continue
 			}
-			switch value := had[0].Value; {
+			switch value := oldValues[0].Value; {
 			case !slices.Contains(modes, name):
 				sh.Info("%s keeps the template's attribute %s=%s, because the input does not mention it",
 					node, name, value)
 			case cib.True(value):
 				sh.Info("%s stays in %s, because the input does not mention it", node, name)
-			default:
+			default: // a mode that is off need not be kept
 				continue
 			}
-			root = change.SetNodeAttribute(root, loaded, name, had[0].Value, sh.Now())
+			root = change.SetNodeAttribute(root, loadedNode, name, oldValues[0].Value, sh.Now())
 		}
 	}
 	if conf := root.Child("configuration"); conf != e.draft.Configuration() {

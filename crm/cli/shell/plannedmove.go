@@ -31,7 +31,7 @@ type plannedMove struct {
 	undoCommand string
 }
 
-// errUndone is part of the error of a move that is no longer in the configuration.
+// errUndone is wrapped in the error of a move that has failed, and was taken out of the configuration again.
 var errUndone = errors.New("was undone")
 
 // commitMove checks a move, commits it, and undoes it if it fails.
@@ -63,7 +63,8 @@ func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
 	isCommitted := after != nil
 	goalWasMissed := exit.Of(err) == exit.Unsatisfied
 	hasOtherError := err != nil && !goalWasMissed
-	if !isCommitted || hasOtherError || watch == nil || check.acceptsOutage() {
+	followsMove := isCommitted && !hasOtherError && watch != nil && !check.acceptsOutage()
+	if !followsMove {
 		return err
 	}
 	failure, waitErr := watch.AwaitFailure(ctx, c.Source, goalWasMissed, m.goals...)

@@ -13,10 +13,12 @@ import (
 	"systole/crm/planning/status"
 )
 
-// This file implements "crm node standby" and "crm node online", the two commands of a patch day.
+// This file implements "crm node standby" and "crm node online". The first moves all services off a node, for example
+// to install updates, and the second lets the node run them again.
 
 const standbyAttribute = "standby"
 
+// nodeStandby puts nodes in standby as a [plannedMove]. An undo ends only the standbys that this command has begun.
 func nodeStandby(ctx context.Context, c *Call) error {
 	nodes, untilReboot, err := c.flagTargets(ctx)
 	if err != nil {
@@ -44,14 +46,17 @@ func nodeStandby(ctx context.Context, c *Call) error {
 	return c.commitMove(ctx, m)
 }
 
-// standbyUntilReboot sets the transient attribute. Where the move is checked, that is part of a commit which raises the
-// configuration's version, because only that keeps two jobs apart.
+// standbyUntilReboot sets standby as a transient node attribute, which a reboot clears.
+//
+// Setting such an attribute does not change the configuration's version, so two commands at once could each pass the
+// check, and leave no node for the services. A checked move therefore sets it in a commit that raises the version
+// (Serialize). The second command then gets a conflict, and checks again.
 func (c *Call) standbyUntilReboot(ctx context.Context, m plannedMove, nodes []string) error {
-	setPlainly := func() error { return c.setUntilReboot(ctx, nodes, standbyAttribute, "on", m.goals...) }
+	setWithoutCommit := func() error { return c.setUntilReboot(ctx, nodes, standbyAttribute, "on", m.goals...) }
 	if !c.checksMoves(ctx) {
-		return setPlainly()
+		return setWithoutCommit()
 	}
-	var entered []string
+	var entered []string // the nodes that were not in standby before
 	m.Serialize = true
 	m.edit = func(root *cib.Element) (*cib.Element, error) {
 		entered = c.notInStandby(root, nodes)
@@ -72,7 +77,7 @@ func (c *Call) standbyUntilReboot(ctx context.Context, m plannedMove, nodes []st
 	}
 	err = c.commitMove(ctx, m)
 	if exit.Of(err) == exit.InsufficientPriv { // the check has passed, but this user may write only attributes
-		return setPlainly()
+		return setWithoutCommit()
 	}
 	return err
 }
@@ -96,9 +101,13 @@ func unameOf(root *cib.Element, nameOrID string) string {
 // nodeOnline ends a standby. With -w it waits until the nodes could take over; with --all, only for those that are
 // online.
 func nodeOnline(ctx context.Context, c *Call) error {
-	end := clearNodeFlag("node online", standbyAttribute)
-	if err := end(ctx, c); err != nil || !c.Waits() || c.opts.dryRun || c.Source.PairWaits(ctx) {
+	endStandby := clearNodeFlag("node online", standbyAttribute)
+	if err := endStandby(ctx, c); err != nil {
 		return err
+	}
+	waitsForData := c.Waits() && !c.opts.dryRun && !c.Source.PairWaits(ctx)
+	if !waitsForData {
+		return nil
 	}
 	nodes, err := c.nodesNamed(ctx)
 	if err != nil {

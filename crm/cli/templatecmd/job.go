@@ -12,8 +12,9 @@ import (
 	"systole/crm/setup/template/lamp"
 )
 
-// This file is a machine's side of crm template. The command plans for all machines of a site, asks the owner once, and
-// then starts a job on each machine, with an [order] (rollout.go, remote.go).
+// This file is a machine's side of crm template. The command plans for all machines of a site (a service that a
+// template sets up), asks the owner once, and then starts a job on each machine, with an [order] (rollout.go,
+// remote.go). The leader is the one machine whose job also changes what all of them share, such as the resources.
 //
 // A job does not get its steps in the order. It inspects the machines and plans again, because the jobs before it have
 // changed the cluster, and then takes only its own machine's steps. Its plan may thus differ from the one that the
@@ -31,11 +32,12 @@ func (s *session) work(ctx context.Context, o order) error {
 	case template.Load:
 		return s.load(ctx, site, o)
 	}
-	return s.match(ctx, site, o)
+	return s.updateAndPrepare(ctx, site, o)
 }
 
-// match updates this machine if it belongs to the running site, and then takes any steps of preparation that it lacks.
-func (s *session) match(ctx context.Context, site template.Site, o order) error {
+// updateAndPrepare updates this machine if it belongs to the running site, and then takes any steps of preparation that
+// it lacks.
+func (s *session) updateAndPrepare(ctx context.Context, site template.Site, o order) error {
 	isPrepared := s.Machine(s.Here).Answers != "" // a prepared machine has saved the site's settings
 	isOfSite := slices.Contains(site.Nodes.List(), s.Here) || s.Here == o.Goal.Leader
 	if s.template.Loaded(s.Cluster) && isPrepared && isOfSite {
@@ -116,7 +118,7 @@ func (s *session) load(ctx context.Context, site template.Site, o order) error {
 // removeHere takes this machine out of the site. The leader goes first, and deletes the resources from the cluster.
 func (s *session) removeHere(ctx context.Context, o order) error {
 	isLeader := o.Goal.Leader == s.Here
-	if !isLeader && s.template.Loaded(s.Cluster) { // this machine must not take the data
+	if !isLeader && s.template.Loaded(s.Cluster) { // the cluster may still be using the data
 		return exit.Errorf(exit.Old, "the resources of the %s still exist; run the command again", s.template.Noun)
 	}
 	r, err := o.Goal.Removal(s.Cluster, o.RemovalMode)

@@ -27,23 +27,24 @@ import (
 // preview is everything that the owner is asked to confirm.
 type preview struct {
 	template.Rollout
-	key     string
-	choices []form.Choice
-	// updates has what a machine's update does before its other steps, and files the diffs of its files.
-	updates map[string][]string
-	files   map[string]string
+	siteKey string
+	choices []form.Choice // the site's values, and where they came from
+	// updateSteps describes, by node, what a machine's update does before its other steps.
+	updateSteps map[string][]string
+	// fileDiffs has, by node, the diffs of the files that the update changes.
+	fileDiffs map[string]string
 	// configuration has a line for each change of the cluster's configuration, and effect says what follows from them.
 	configuration []string
 	effect        string
-	fencingSetup  []string
-	forgets       bool // the site is removed
+	fencingSetup  []string // the arguments of "crm cluster fencing setup", if that must run first
+	isRemoval     bool     // the command is --remove
 }
 
 // previewRollout completes a plan with what only the machines' files and the CIB can tell.
 func (s *session) previewRollout(ctx context.Context, goal template.Goal, r template.Rollout) (preview, error) {
 	p := preview{
-		Rollout: r, key: r.Site.Names().Key(), choices: s.choices, fencingSetup: r.Site.FencingSetup(s.Cluster),
-		updates: map[string][]string{}, files: map[string]string{},
+		Rollout: r, siteKey: r.Site.Names().Key(), choices: s.choices, fencingSetup: r.Site.FencingSetup(s.Cluster),
+		updateSteps: map[string][]string{}, fileDiffs: map[string]string{},
 	}
 	if r.Rebuilds {
 		edit, err := r.Site.Rebuilding(s.Cluster)
@@ -72,23 +73,26 @@ func (s *session) previewRollout(ctx context.Context, goal template.Goal, r temp
 	return p, nil
 }
 
-// mirrorSecret is DRBD's secret, which may stand beside a line that changes.
+// mirrorSecret matches DRBD's shared secret, which a diff may show as the context of a changed line.
 var mirrorSecret = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`shared-secret\s.*`) })
 
+// addUpdate adds the steps, diffs and warnings of one machine's update.
 func (p *preview) addUpdate(node string, u localUpdate) {
 	first, last := u.app.describe()
 	for _, r := range u.revisions {
 		if r.Before != r.After {
 			diff := udiff.Unified(r.Path, r.Path, r.Before, r.After)
-			p.files[node] += mirrorSecret().ReplaceAllString(diff, "shared-secret ******;")
+			p.fileDiffs[node] += mirrorSecret().ReplaceAllString(diff, "shared-secret ******;")
 			first = append(first, "update "+r.Path)
 		}
 		p.warnOfCollisions(r.Path+" on "+node, r.Skipped)
 	}
-	p.updates[node] = slices.Concat(first, descriptions(u.Before), descriptions(u.After), last, []string{u.Finish().What})
+	p.updateSteps[node] = slices.Concat(
+		first, descriptions(u.Before), descriptions(u.After), last, []string{u.Finish().What})
 	p.Warnings = append(p.Warnings, template.Without(u.Warnings, p.Warnings)...)
 }
 
+// warnOfCollisions lists the template's changes that are skipped because the owner has edited the same place.
 func (p *preview) warnOfCollisions(where string, skipped []string) {
 	if skipped != nil {
 		lines := redact.Text(strings.Join(skipped, "\n    "))
@@ -96,6 +100,7 @@ func (p *preview) warnOfCollisions(where string, skipped []string) {
 	}
 }
 
+// previewEdit tries an edit of the cluster configuration on a draft, and adds its changes and warnings to p.
 func (s *session) previewEdit(ctx context.Context, p *preview, edit template.Edit) error {
 	own, collecting := s.IO, *s.IO // a draft prints the warnings of its verification, which belong to the plan
 	collecting.Err = &lineWriter{each: func(line []byte) { p.Warnings = append(p.Warnings, warningIn(line)) }}
@@ -118,7 +123,8 @@ func (s *session) previewEdit(ctx context.Context, p *preview, edit template.Edi
 	return d.Verify(ctx)
 }
 
-// withoutArguments masks the words of the values that are stored as secrets, except for the first of each.
+// withoutArguments masks, wherever they appear in lines, the arguments of the commands that are stored as secrets. For
+// the value "/opt/claim TOKEN", it masks TOKEN, and leaves the program's name.
 func withoutArguments(lines []string, values ...form.Answers) []string {
 	const quotes = `"'\`
 	var arguments []string
@@ -166,7 +172,7 @@ func (p preview) stepsOf(job template.Job) []string {
 	if job.Task == template.Load {
 		return append(descriptions(job.Steps), "load the configuration, which starts the "+p.Site.Noun())
 	}
-	return slices.Concat(p.updates[job.Node], descriptions(job.Steps))
+	return slices.Concat(p.updateSteps[job.Node], descriptions(job.Steps))
 }
 
 func (p preview) question() string {
@@ -178,7 +184,8 @@ func (p preview) question() string {
 }
 
 func (s *session) printPlan(p preview) {
-	if p.Jobs != nil || !p.Loaded && !p.forgets {
+	setsUpSite := !p.Loaded && !p.isRemoval
+	if p.Jobs != nil || setsUpSite {
 		s.printValues()
 	}
 	out := s.IO.Err
@@ -195,7 +202,8 @@ func (s *session) printPlan(p preview) {
 			fmt.Fprintf(out, "To do on %s:\n", job.Node)
 		}
 		printList(out, p.stepsOf(job))
-		if diffs := p.files[job.Node]; job.Update != nil && diffs != shownDiffs { // the machines' files are usually alike
+		// The machines' files are usually alike, so the same diffs are not repeated.
+		if diffs := p.fileDiffs[job.Node]; job.Update != nil && diffs != shownDiffs {
 			fmt.Fprint(out, diffs)
 			shownDiffs = diffs
 		}
@@ -206,7 +214,7 @@ func (s *session) printPlan(p preview) {
 	if p.Handover != nil {
 		fmt.Fprintln(out, p.Handover.Data)
 	}
-	if !p.Loaded && !p.forgets {
+	if setsUpSite {
 		fmt.Fprintln(out, p.Site.FailoverSummary(s.Cluster))
 	}
 	for _, warning := range p.Warnings {
@@ -243,7 +251,7 @@ func (s *session) printValues() {
 	table.Flush()
 }
 
-// masked hides the password in a value, or the whole value if its place is not known.
+// masked hides the password in a value. If the value may have one, but none is recognized, it hides the whole value.
 func masked(name, value string) string {
 	if text := redact.Text(value); text != value || !template.MayHavePassword(name, value) {
 		return text
@@ -251,6 +259,7 @@ func masked(name, value string) string {
 	return redact.Masked
 }
 
+// maskedOrigin returns where a value came from, without passwords. The origin of a changed value is "was OLD".
 func maskedOrigin(c form.Choice) string {
 	if former, isChanged := strings.CutPrefix(c.Origin, "was "); isChanged {
 		return "was " + masked(c.Name, former)
@@ -290,7 +299,7 @@ type machineSteps struct {
 
 func (p preview) result() result {
 	r := result{
-		Site: p.key, Changed: p.Jobs != nil || p.forgets, Values: map[string]string{},
+		Site: p.siteKey, Changed: p.Jobs != nil || p.isRemoval, Values: map[string]string{},
 		Configuration: p.configuration, Skipped: p.Skipped, Warnings: p.Warnings,
 	}
 	for _, c := range p.choices {

@@ -33,8 +33,8 @@ import (
 
 // These tasks only help the command, and never appear in a plan.
 const (
-	readFiles template.Task = "read"    // return the text of some files, for the preview of an update
-	takeIn    template.Task = "take-in" // store the settings of older sites in the cluster
+	readFiles    template.Task = "read"    // return the text of some files, for the preview of an update
+	importValues template.Task = "take-in" // copy the settings of older sites from their machines into the CIB
 )
 
 // order is all that a job gets. Both ends run the same release.
@@ -90,7 +90,8 @@ func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []templa
 	return nil
 }
 
-// replacesWordPress reports whether a job replaces WordPress's files. No other update has work before its steps.
+// replacesWordPress reports whether a job replaces WordPress's files. That is the only work that an application does
+// before the template's steps.
 func (s *session) replacesWordPress(job template.Job) bool {
 	if job.Update == nil {
 		return false
@@ -129,7 +130,8 @@ func (s *session) send(ctx context.Context, node string, o order) (last report, 
 		return last, err
 	}
 	err = templatejob.Run(ctx, s.client, node, text, &lineWriter{each: func(line []byte) {
-		if last = (report{}); json.Unmarshal(line, &last) == nil {
+		last = report{} // Unmarshal would keep the fields of the previous line
+		if json.Unmarshal(line, &last) == nil {
 			s.IO.Printf("%s", last.Out)
 			fmt.Fprint(s.IO.Err, last.Err)
 		}
@@ -173,6 +175,7 @@ func (s *session) withPrefix(to io.Writer, node string) io.Writer {
 	}}
 }
 
+// warningIn returns the text of a printed warning, in the form in which the plan lists it.
 func warningIn(line []byte) string {
 	return strings.TrimSpace(strings.TrimPrefix(string(line), "WARNING: "))
 }
@@ -218,14 +221,19 @@ func (o order) carryOut(ctx context.Context, c *shell.Call, files map[string]str
 	if s.client, err = c.Source.Client(); err != nil {
 		return err
 	}
-	if o.Task == takeIn {
-		return s.takeInAll(ctx)
+	if o.Task == importValues {
+		return s.importAllValues(ctx)
 	}
-	working, err := inspect.JobLock.Hold(ctx, inspect.AnswersDir)
+	return s.runSiteTask(ctx, o)
+}
+
+// runSiteTask carries out an order for a site in a job's process. It holds the machine's job lock meanwhile.
+func (s *session) runSiteTask(ctx context.Context, o order) error {
+	jobLock, err := inspect.JobLock.Hold(ctx, inspect.AnswersDir)
 	if err != nil {
 		return err
 	}
-	defer working.Close()
+	defer jobLock.Close()
 	for name, value := range o.Proxy {
 		if slices.Contains(proxyVariables, name) && strings.TrimSpace(value) != "" {
 			os.Setenv(name, value)

@@ -21,8 +21,9 @@ import (
 // This file is the command's side of crm template --apply, --update and --remove. It plans for all machines, shows the
 // plan, asks the owner once, and then starts a job on each machine that needs one (job.go).
 //
-// The goal is the settings that the site is to have, and the rollout is the list of jobs that gets it there. A site is
-// "loaded" once its resources are in the cluster, and "lost" if they are, but all its machines are new.
+// A site is a service that a template sets up. The goal is the settings that it is to have, and the rollout is the list
+// of jobs that gets it there. A site is "loaded" once its resources are in the cluster, and "lost" if they are, but all
+// its machines are new, as after a restore.
 
 // apply makes all machines of the site match the given values.
 func (s *session) apply(ctx context.Context, given form.Answers) error {
@@ -171,8 +172,10 @@ func (s *session) rollOut(ctx context.Context, goal template.Goal, rollout templ
 	case rollout.Rebuilds:
 		err = s.beginRebuild(ctx, rollout.Site)
 	case rollout.Loaded: // the leader stores changed values together with the resources
-		err = s.takeIn(ctx, s.template)
-	default: // if this run is interrupted, the next one needs them: a disk that is formatted is no longer detected
+		err = s.importValues(ctx, s.template)
+	default:
+		// The values are stored before the jobs run. After an interruption, the next run could not detect them all
+		// again: a disk that has been formatted is no longer found.
 		err = s.storeValues(ctx, rollout.Site, rollout.Lost)
 	}
 	if err != nil {
@@ -215,7 +218,8 @@ func (s *session) conclude(ctx context.Context, rollout template.Rollout) error 
 	hasNewMachine := slices.ContainsFunc(rollout.Jobs, isWithoutUpdate)
 	switch {
 	case loads:
-		s.printSummary(ctx, rollout.Site, rollout.Skipped == nil)
+		allPrepared := rollout.Skipped == nil
+		s.printSummary(ctx, rollout.Site, allPrepared)
 	case hasNewMachine:
 		s.printJoinSummary(ctx, rollout.Site)
 	case changedNodes == nil && rollout.Skipped != nil:
@@ -254,7 +258,7 @@ func (s *session) awaitRunning(ctx context.Context, rollout template.Rollout, ch
 	}
 	err := s.checkRunning(ctx, rollout.Site, changedNodes)
 	onlyUpdates := changedNodes != nil && !slices.ContainsFunc(rollout.Jobs, isWithoutUpdate)
-	if err == nil && !onlyUpdates { // an update only warns of that, because the site served before
+	if err == nil && !onlyUpdates { // after a mere update this is only a warning, because the site served before
 		err = s.checkServedFromStorage(ctx, rollout.Site)
 	}
 	return err
@@ -282,7 +286,7 @@ func (s *session) remove(ctx context.Context, given form.Answers) error {
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
-	p := preview{Rollout: rollout, key: s.result.Site, forgets: true}
+	p := preview{Rollout: rollout, siteKey: s.result.Site, isRemoval: true}
 	s.result = p.result()
 	s.printPlan(p)
 	if s.onlyShows() {

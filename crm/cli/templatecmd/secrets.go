@@ -26,7 +26,8 @@ func secretKey(name string) secret.Key {
 	return secret.Key{Resource: resource, Parameter: parameter}
 }
 
-// setSecrets stores the missing secrets. It prompts for BMC passwords, and creates the others.
+// setSecrets stores those of the secrets, each given as "RESOURCE PARAMETER", that the cluster lacks. It generates the
+// ones in site.Secrets. The others are BMC passwords, which come from --password-file or from a prompt.
 func (s *session) setSecrets(ctx context.Context, site template.Site, secrets []string) error {
 	vault := secret.Admin{API: s.client}
 	fromFile := sync.OnceValues(func() (cluster.Secret, error) { // standard input can be read only once

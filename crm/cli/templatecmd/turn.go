@@ -21,32 +21,34 @@ import (
 
 const turnPollInterval = 500 * time.Millisecond
 
-// awaitTurn waits until no other command or job works on any machine, and keeps them out until the result is closed.
-// It leaves s with an inspection that shows all that the earlier ones have done.
-func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (turn io.Closer, err error) {
+// awaitTurn waits until no other command or job works on any machine, and returns this machine's lock, which keeps them
+// out until it is closed. It leaves s with an inspection that shows all that the earlier ones have done.
+func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (lock io.Closer, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, busyTimeout,
 		exit.Errorf(exit.Timeout, "another crm template is still running; try again when it has finished"))
 	defer cancel()
 	if inspect.CommandLock.IsHeld(inspect.AnswersDir) {
 		s.noteWaiting(s.Here)
 	}
-	givesWay := false
+	givesWay := false // true while a machine that is earlier in the alphabet is busy
 	for {
-		if turn == nil && !givesWay {
-			if turn, err = inspect.CommandLock.Hold(ctx, inspect.AnswersDir); err != nil {
+		if lock == nil && !givesWay {
+			if lock, err = inspect.CommandLock.Hold(ctx, inspect.AnswersDir); err != nil {
 				return nil, s.explainLockError(ctx, err)
 			}
 		}
 		err = s.inspectCluster(ctx, q)
 		busy := slices.IndexFunc(s.Machines, s.isBusy) // the first by name, because the machines are sorted
 		anyIsBusy := busy >= 0
-		if err == nil && !anyIsBusy && turn != nil {
-			return turn, nil
+		holdsLock := lock != nil
+		if err == nil && !anyIsBusy && holdsLock {
+			return lock, nil
 		}
 		givesWay = anyIsBusy && s.Machines[busy].Node < s.Here
-		if turn != nil && (givesWay || err != nil) {
-			turn.Close()
-			turn = nil
+		mustRelease := givesWay || err != nil
+		if holdsLock && mustRelease {
+			lock.Close()
+			lock = nil
 		}
 		if err != nil {
 			return nil, err

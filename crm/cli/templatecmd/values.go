@@ -21,9 +21,17 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file reads and writes the values of a site in the CIB. One that may contain a password is kept as a secret, and
-// the CIB has "lrm://NAME". Each such value gets a new name, so an earlier version of the CIB still finds its own.
+// This file reads and writes the values of a site (the NAME=VALUE settings of a service that a template has set up) in
+// the CIB. A value that may contain a password is kept as a secret, and the CIB has only the reference "lrm://NAME". A
+// changed value gets a new secret, so that an earlier version of the CIB still finds its own.
+//
+// A site is "lost" if its resources are in the CIB, but all its machines are new. The parameter isRebuilding records
+// that such a site is being set up on them, and may not start yet ([catalog.Stored]).
 
+// notRebuilding is a value for the parameter isRebuilding.
+const notRebuilding = false
+
+// secretOf returns the key of the secret that a reference "lrm://NAME" among a site's values points to.
 func secretOf(site catalog.Site, reference string) secret.Key {
 	return secret.Key{Resource: site.ValuesID(), Parameter: strings.TrimPrefix(reference, redact.Reference)}
 }
@@ -57,9 +65,9 @@ func (s *session) withValues(
 	values, current := form.Read(site.Answers.Text), catalog.StoredSites(configuration)[names].Values
 	for name, value := range maps.Clone(values) {
 		switch {
-		case !template.MayHavePassword(name, value):
+		case !template.MayHavePassword(name, value): // the value itself goes into the CIB
 		case value == s.Stored[names].Values[name] && strings.HasPrefix(current[name], redact.Reference):
-			values[name] = current[name]
+			values[name] = current[name] // unchanged, so it keeps its secret
 		default:
 			values[name] = redact.Reference + name + "-" + strings.ToLower(rand.Text()[:8])
 			change := secret.Change{Key: secretOf(names, values[name]), Value: cluster.Secret(value)}
@@ -89,6 +97,7 @@ func (s *session) commit(ctx context.Context, site template.Site, isRebuilding b
 	return d.Commit(ctx)
 }
 
+// storeValues commits the site's values, unless the CIB has them already, or may not have them yet.
 func (s *session) storeValues(ctx context.Context, site template.Site, isRebuilding bool) error {
 	if site.IsStored(s.Cluster) || !site.MayStore(s.Cluster) {
 		return nil
@@ -96,16 +105,18 @@ func (s *session) storeValues(ctx context.Context, site template.Site, isRebuild
 	if isRebuilding { // the resources must get the changed values too
 		return s.beginRebuild(ctx, site)
 	}
-	return s.commit(ctx, site, false, func(*clitext.Draft) error { return nil })
+	return s.commit(ctx, site, notRebuilding, func(*clitext.Draft) error { return nil })
 }
 
-// beginRebuild gives a lost site the values of its new machines. One with storage cannot start before [session.commitSite].
+// beginRebuild gives a lost site the values of its new machines. A site that stores data is marked as rebuilding, so
+// that it cannot start before [session.commitSite].
 func (s *session) beginRebuild(ctx context.Context, site template.Site) error {
 	edit, err := site.Rebuilding(s.Cluster)
 	if err != nil {
 		return err
 	}
-	return s.commit(ctx, site, site.Values.Workload().Stores(), func(d *clitext.Draft) error {
+	isRebuilding := site.Values.Workload().Stores()
+	return s.commit(ctx, site, isRebuilding, func(d *clitext.Draft) error {
 		_, err := edit.Apply(d, s.parser(ctx, site))
 		return err
 	})
@@ -113,7 +124,7 @@ func (s *session) beginRebuild(ctx context.Context, site template.Site) error {
 
 // commitSite loads a new site's configuration. A lost one has that already, and only gets its machines' attributes.
 func (s *session) commitSite(ctx context.Context, site template.Site, wasLost bool) error {
-	return s.commit(ctx, site, false, func(d *clitext.Draft) error {
+	return s.commit(ctx, site, notRebuilding, func(d *clitext.Draft) error {
 		if wasLost {
 			_, err := template.Edit{Nodes: site.Statements("node")}.Apply(d, nil)
 			return err
@@ -122,18 +133,19 @@ func (s *session) commitSite(ctx context.Context, site template.Site, wasLost bo
 	})
 }
 
-// takeIn stores the values of a loaded site that only its machines have, as releases up to 1.4.0 left them.
-func (s *session) takeIn(ctx context.Context, t *template.Template) error {
+// importValues copies a loaded site's values from its machines into the CIB, unless it has some. Releases up to 1.4.0
+// kept them only on the machines.
+func (s *session) importValues(ctx context.Context, t *template.Template) error {
 	latest, err := t.Latest(s.Cluster)
 	hasValues := len(s.Stored[t.Names()].Values) > 0
 	if err != nil || hasValues || s.Unchecked() != "" { // an absent machine may have the newest record
 		return err
 	}
-	return s.storeValues(ctx, latest, false)
+	return s.storeValues(ctx, latest, notRebuilding)
 }
 
-// takeInAll does that for all sites for which this machine was prepared.
-func (s *session) takeInAll(ctx context.Context) (err error) {
+// importAllValues calls importValues for each loaded site for which this machine was prepared.
+func (s *session) importAllValues(ctx context.Context) (err error) {
 	for _, key := range inspect.LocalSites() {
 		site, _ := catalog.SiteOf(key)
 		t, known := builtin.Find(site.Template)
@@ -146,13 +158,14 @@ func (s *session) takeInAll(ctx context.Context) (err error) {
 			return waitErr
 		}
 		if t.Loaded(s.Cluster) {
-			err = errors.Join(err, s.takeIn(ctx, t))
+			err = errors.Join(err, s.importValues(ctx, t))
 		}
 		turn.Close()
 	}
 	return err
 }
 
+// forgetValues deletes the site's values from the CIB.
 func (s *session) forgetValues(ctx context.Context) error {
 	d, err := s.NewDraft(ctx)
 	if err != nil {

@@ -9,6 +9,10 @@ import (
 	"systole/crm/config/score"
 )
 
+// This file finds the elements that an operation on the CIB refers to, and merges its data into them. An operation
+// names its target by a pattern: an element with the target's tag and some of its attributes, such as <primitive
+// id="vip"/>.
+
 // sameKey reports whether e has the pattern's tag, and its id if the pattern has one.
 func sameKey(e, pattern *Element) bool {
 	id, hasID := pattern.Lookup("id")
@@ -47,7 +51,7 @@ func newPatternSet(patterns []*Element) patternSet {
 	for _, pattern := range patterns {
 		k := patternKey{name: pattern.name}
 		for i, a := range pattern.Attrs() {
-			if i == 0 || a.Name == "id" {
+			if i == 0 || a.Name == "id" { // the first attribute, unless an id follows
 				k.attr = a
 			}
 		}
@@ -133,9 +137,9 @@ func Merge(e, data *Element) *Element {
 	return children.element()
 }
 
-// increment returns the new value of an attribute whose old value is have, evaluating "NAME++" and "NAME+=N". An old value
-// that is not a number counts as 0, and the sum saturates like a score.
-func increment(have string, a Attr) string {
+// increment returns the value that the attribute a sets. "NAME++" and "NAME+=N" are added to the old value; any other
+// text is returned as it is. An old value that is not a number counts as 0, and the sum saturates like a score.
+func increment(old string, a Attr) string {
 	expr, ok := strings.CutPrefix(a.Value, a.Name)
 	if !ok {
 		return a.Value
@@ -149,6 +153,6 @@ func increment(have string, a Attr) string {
 		}
 		add = n
 	}
-	sum := score.ParseOr(have, 0).Add(score.Of(add))
+	sum := score.ParseOr(old, 0).Add(score.Of(add))
 	return sum.String()
 }

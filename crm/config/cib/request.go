@@ -10,7 +10,8 @@ import (
 // This file refuses XML that is too large for a change of a running cluster, before any of it is built. The limits are no part
 // of [Parse] or [CIB.Apply], which must always accept what an earlier release has written to the log.
 
-// MaxResources bounds the primitives that are configured: twice as many as planning is measured with.
+// MaxResources is the most primitives that a configuration may have. It is twice the number with which the
+// scheduler's speed is measured.
 const MaxResources = 10_000
 
 const (
@@ -36,21 +37,25 @@ func CheckRequest(current *Element, documents ...string) error {
 	return nil
 }
 
+// requestMeter adds up the sizes of the documents of one change.
 type requestMeter struct {
-	current         *Element
-	resourceLimit   int // 0 until a document has more than MaxResources
-	elements, names int
-	forms           map[string]bool // such as "nvpair id name value"
+	current       *Element
+	resourceLimit int             // 0 until a document has more than MaxResources
+	elements      int             // including comments
+	namesInForms  int             // the tags and attribute names in all of forms
+	forms         map[string]bool // those seen so far, such as "nvpair id name value"
 }
 
+// read adds a document to the counts, and returns an error as soon as one exceeds its limit.
 func (m *requestMeter) read(document string) error {
 	// The lexer writes into its input, and needs room for one more byte.
 	lexer := xml.NewLexer(parse.NewInputBytes(append(make([]byte, 0, len(document)+1), document...)))
-	var form []byte
-	primitives, attributes := 0, 0
+	var form []byte // of the current element
+	primitives := 0 // in this document
+	attributes := 0 // of the current element
 	for {
 		switch kind, _ := lexer.Next(); kind {
-		case xml.ErrorToken:
+		case xml.ErrorToken: // the end of the document, or malformed XML
 			return nil
 		case xml.CommentToken:
 			m.elements++
@@ -65,7 +70,7 @@ func (m *requestMeter) read(document string) error {
 		case xml.StartTagCloseToken, xml.StartTagCloseVoidToken:
 			if !m.forms[string(form)] {
 				m.forms[string(form)] = true
-				m.names += 1 + attributes
+				m.namesInForms += 1 + attributes
 			}
 		}
 		switch {
@@ -73,7 +78,7 @@ func (m *requestMeter) read(document string) error {
 			return exit.Errorf(exit.Config, "the change has more than %d XML elements, which is the limit: split it into smaller changes", maxRequestElements)
 		case attributes > maxAttributes:
 			return exit.Errorf(exit.Config, "an element of the change has more than %d attributes, which is the limit: use nvpair elements for parameters", maxAttributes)
-		case m.names > maxNamesInForms:
+		case m.namesInForms > maxNamesInForms:
 			return exit.Errorf(exit.Config, "the change has too many different tags and attribute names for a CIB: check that it is the right file")
 		case m.tooManyResources(primitives):
 			return exit.Errorf(exit.Config, "the change has more than %d resources, which is the limit for a configuration: move some resources to a second cluster", MaxResources)

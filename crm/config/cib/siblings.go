@@ -2,6 +2,8 @@ package cib
 
 import "slices"
 
+// This file keeps an operation fast that adds or replaces thousands of children of one element.
+
 // scansBeforeIndex is how often a list of children is searched from its start before it gets an index. Building an index costs
 // as much as several searches, and most changes need only one.
 const scansBeforeIndex = 8
@@ -11,9 +13,9 @@ const scansBeforeIndex = 8
 type siblings struct {
 	parent *Element
 	list   []*Element
-	copied bool // list is no longer the parent's own slice, and may be changed
-	scans  int
-	first  map[siblingKey]int // the position of the first child with each key; nil until it is worth building
+	copied bool               // list is no longer the parent's own slice, and may be changed
+	scans  int                // the searches so far that had no index
+	index  map[siblingKey]int // the position of the first child with each key; nil until it is worth building
 }
 
 // siblingKey says which children an element of an operation stands for: those with its tag, and with its id if it has one.
@@ -31,7 +33,7 @@ func siblingKeyOf(like *Element) siblingKey {
 	return siblingKey{name: like.name, id: id, anyID: !hasID}
 }
 
-// keysMatching returns the two keys that stand for e.
+// keysMatching returns the two keys that find e: its tag with its id, and its tag alone.
 func keysMatching(e *Element) [2]siblingKey {
 	k := keyOf(e)
 	return [2]siblingKey{{name: k.name, id: k.id}, {name: k.name, anyID: true}}
@@ -42,17 +44,19 @@ func childrenOf(parent *Element) siblings { return siblings{parent: parent, list
 // indexOf returns the position of the first child that like stands for, -1 without one.
 func (s *siblings) indexOf(like *Element) int {
 	want := siblingKeyOf(like)
-	if s.first == nil && s.scans < scansBeforeIndex {
+	if s.index == nil && s.scans < scansBeforeIndex {
 		s.scans++
-		return slices.IndexFunc(s.list, func(c *Element) bool { return c.name == want.name && (want.anyID || keyOf(c).id == want.id) })
+		return slices.IndexFunc(s.list, func(c *Element) bool {
+			return c.name == want.name && (want.anyID || keyOf(c).id == want.id)
+		})
 	}
-	if s.first == nil {
-		s.first = make(map[siblingKey]int, len(s.list))
+	if s.index == nil {
+		s.index = make(map[siblingKey]int, len(s.list))
 		for i := range s.list {
 			s.addToIndex(i)
 		}
 	}
-	if i, ok := s.first[want]; ok {
+	if i, ok := s.index[want]; ok {
 		return i
 	}
 	return -1
@@ -60,8 +64,8 @@ func (s *siblings) indexOf(like *Element) int {
 
 func (s *siblings) addToIndex(i int) {
 	for _, k := range keysMatching(s.list[i]) {
-		if _, earlier := s.first[k]; !earlier {
-			s.first[k] = i
+		if _, earlier := s.index[k]; !earlier {
+			s.index[k] = i
 		}
 	}
 }
@@ -69,7 +73,7 @@ func (s *siblings) addToIndex(i int) {
 func (s *siblings) add(child *Element) {
 	s.copyOnce()
 	s.list = append(s.list, child)
-	if s.first != nil {
+	if s.index != nil {
 		s.addToIndex(len(s.list) - 1)
 	}
 }
@@ -79,7 +83,7 @@ func (s *siblings) replace(i int, child *Element) {
 		return
 	}
 	if keyOf(s.list[i]) != keyOf(child) { // a merge of id="id++" changes the id
-		s.first, s.scans = nil, 0
+		s.index, s.scans = nil, 0
 	}
 	s.copyOnce()
 	s.list[i] = child

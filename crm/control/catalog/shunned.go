@@ -7,7 +7,8 @@ import (
 	"systole/resources"
 )
 
-// This file finds the node attributes by which location rules place a resource.
+// This file finds out whether a health check keeps a resource off a node. A check stores its result in a node
+// attribute, and a location rule of the resource tests that attribute.
 
 // PlacingAttributes returns the names of the node attributes that the location rules of a resource test.
 func PlacingAttributes(root *cib.Element, resource string) (names []string) {
@@ -24,7 +25,9 @@ func PlacingAttributes(root *cib.Element, resource string) (names []string) {
 	return names
 }
 
-// IsShunned reports whether a check that places a resource does not pass on a node. attribute reads that node's attributes.
+// IsShunned reports whether a node does not pass one of the checks that the location rules of a resource test.
+// attribute reads that node's attributes.
 func IsShunned(root *cib.Element, resource string, attribute func(name string) string) bool {
-	return slices.ContainsFunc(PlacingAttributes(root, resource), func(name string) bool { return resources.Standing(attribute(name)).IsBad() })
+	failsCheck := func(name string) bool { return resources.Standing(attribute(name)).IsBad() }
+	return slices.ContainsFunc(PlacingAttributes(root, resource), failsCheck)
 }

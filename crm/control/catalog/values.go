@@ -29,7 +29,8 @@ type Stored struct {
 	IsRebuilding bool
 }
 
-// These entries of a set are no values. restoredEntry only keeps a set without values from being empty.
+// These entries of a property set are flags, not values of the site. rebuildingEntry stores [Stored.IsRebuilding].
+// restoredEntry only keeps a set without values from being empty.
 const (
 	rebuildingEntry = "rebuilding"
 	restoredEntry   = "restored"
@@ -48,7 +49,7 @@ func SiteOf(key string) (_ Site, isKey bool) {
 	return Site{}, false
 }
 
-// StoredSites returns all that a CIB's configuration remembers.
+// StoredSites returns what a CIB's configuration has stored for each site.
 func StoredSites(configuration *cib.Element) map[Site]Stored {
 	all := map[Site]Stored{}
 	for set := range configuration.Child("crm_config").Each("cluster_property_set") {
@@ -72,7 +73,7 @@ func StoredSites(configuration *cib.Element) map[Site]Stored {
 	return all
 }
 
-// Store returns a configuration that remembers this of the site, in place of what it did.
+// Store returns a configuration in which stored replaces the site's previous values.
 func (s Site) Store(configuration *cib.Element, stored Stored) *cib.Element {
 	entries := map[string]string{}
 	maps.Copy(entries, stored.Values)
@@ -99,7 +100,8 @@ func (s Site) Store(configuration *cib.Element, stored Stored) *cib.Element {
 func (s Site) Forget(configuration *cib.Element) *cib.Element {
 	return editPropertySets(configuration, func(sets []*cib.Element) []*cib.Element {
 		return slices.DeleteFunc(sets, func(set *cib.Element) bool {
-			return set.ID() == s.ValuesID() || s == Lamp && set.ID() == BackupSchedule
+			isOwnSchedule := s == Lamp && set.ID() == BackupSchedule
+			return set.ID() == s.ValuesID() || isOwnSchedule
 		})
 	})
 }
@@ -129,7 +131,8 @@ func (s Site) Attributes() []Attribute {
 
 // WithoutAttributes returns a configuration in which no node has any of some attributes.
 func WithoutAttributes(configuration *cib.Element, attributes []Attribute) *cib.Element {
-	e := configuration // or a part of its section nodes
+	e := configuration // in a recursive call, an element of the nodes section
+	// The loop runs backward, so that a deletion does not shift the children that are still to come.
 	for i, child := range slices.Backward(e.Children()) {
 		switch child.Name() {
 		case "nodes", "node", "instance_attributes":

@@ -12,7 +12,8 @@ import (
 	"systole/resources"
 )
 
-// This file has the record that a device has switched a machine off, which no question to the device can prove.
+// This file recognizes and records that a fence device has really reset a machine or switched it off. A status query
+// cannot prove that it is able to, so the failover forecast calls a device untested until there is such a record.
 
 // Switched reports whether a result shows that a device has reset a machine or switched it off.
 func (c Call) Switched(r resources.Result) bool {
@@ -21,8 +22,9 @@ func (c Call) Switched(r resources.Result) bool {
 	return cutsOff && ok(r) && !wasOffAlready
 }
 
-// SwitchedAttribute returns the node attribute that records that a device has switched a machine. Its value is a hash of the
-// device's settings. That leaves out timings, and secrets, guesses of which could otherwise be tested.
+// SwitchedAttribute returns the node attribute that records that a device has switched a machine. Its value is a hash
+// of the device's settings, so the record no longer counts after they change. The hash leaves out timings. It also
+// leaves out secrets, because anyone who can read it could otherwise test guesses against it.
 func (d Device) SwitchedAttribute() (name, value string) {
 	h := fnv.New64a()
 	fmt.Fprintln(h, d.Agent)
@@ -35,6 +37,7 @@ func (d Device) SwitchedAttribute() (name, value string) {
 	return "#switched-by-" + d.ID, fmt.Sprintf("%x", h.Sum64())
 }
 
+// hasSwitched reports whether any node has the record for the device with its current settings.
 func (s Setup) hasSwitched(d Device) bool {
 	name, value := d.SwitchedAttribute()
 	return slices.ContainsFunc(s.attributes, func(node effective.Attributes) bool { return node[name] == value })

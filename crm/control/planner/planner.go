@@ -1,6 +1,8 @@
-// Package planner plans as the controller does: it runs the scheduler, makes actions wait for what would prove them safe, and leaves
-// out those that crm/control/audit objects to. Every preview, check, forecast and explanation calls [Make] or [Settle], so that it
-// shows what would really happen. Only crm_simulate and the fast path of "crm analyze" use the bare scheduler.
+// Package planner plans as the controller does. It runs the scheduler, makes actions wait for what would prove them
+// safe, such as a probe, and leaves out those that crm/control/audit finds unsafe.
+//
+// Every preview, check, forecast and explanation calls [Make] or [Settle], so that it shows what would really happen.
+// Only crm_simulate and the fast path of "crm analyze" use the bare scheduler.
 //
 // The package is pure.
 package planner
@@ -17,7 +19,7 @@ import (
 // Plan is the scheduler's result, made safe.
 type Plan struct {
 	*scheduler.Result
-	// Waits are the instances that hold up a promotion.
+	// Waits are the clone instances that may still be promoted, and so hold up the promotion of another.
 	Waits []Wait
 	// Objections are the unsafe actions. The result has neither them nor the actions that depend on them.
 	Objections []audit.Objection
@@ -31,7 +33,8 @@ func Make(s *status.Status, options scheduler.Options) Plan {
 	}
 	awaitProbes(r.Graph, r.Status)
 	awaitSameNodeProbes(r.Graph, r.Status)
-	return Plan{r, waits, removeUnsafe(r)}
+	objections := removeUnsafe(r)
+	return Plan{Result: r, Waits: waits, Objections: objections}
 }
 
 // removeUnsafe removes the unsafe actions from a result, and returns the objections to them.

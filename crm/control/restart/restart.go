@@ -1,8 +1,9 @@
 // Package restart has the marks by which "crm resource restart" stops a resource for a moment.
 //
-// A mark is an element of its own in the configuration, with an ID by which anybody can tell it from a stop that is
-// meant to last. Deleting it is all that a restart has to undo. So every daemon finishes a restart once the cluster is
-// idle (crm/service/restarter), whatever has become of the command, or of the node on which it ran.
+// A mark is an extra element in the configuration: a meta attribute target-role=Stopped, or a ban of a clone from one
+// node. Its ID ends in "-systole-restart", which distinguishes it from a stop that is meant to last. Deleting the mark
+// starts the resource again. So any daemon can finish a restart once the cluster is idle (crm/service/restarter),
+// whatever has become of the command, or of the node on which it ran.
 package restart
 
 import (
@@ -69,8 +70,9 @@ func Without(e *cib.Element, ids []string) *cib.Element {
 		changed := Without(child, ids)
 		isSetOfMark := strings.HasSuffix(child.ID(), markSuffix+setSuffix)
 		isEmptiedSet := isSetOfMark && changed != child && len(changed.Children()) == 0
+		isListedMark := IsMark(child) && slices.Contains(ids, child.ID())
 		switch {
-		case isEmptiedSet, IsMark(child) && slices.Contains(ids, child.ID()):
+		case isEmptiedSet, isListedMark:
 			e = e.RemoveChild(i)
 		case changed != child:
 			e = e.ReplaceChild(i, changed)

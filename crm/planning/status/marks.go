@@ -8,9 +8,12 @@ import (
 	"systole/resources"
 )
 
-// RecordedMarks returns marks that take the private parameters from the operation history in a CIB, because an agent
-// may be installed only on other nodes. For an agent without history they call ask, which may be nil. They are not
-// safe for concurrent use.
+// This file finds out which parameters of an agent are private, so that output can mask their values. An agent marks
+// them in its metadata, and the operation history records their names.
+
+// RecordedMarks returns a function that lists an agent's private parameters. It takes them from the operation history
+// in a CIB, because an agent may be installed only on other nodes. For an agent without history it calls ask, which may
+// be nil. The function is not safe for concurrent use.
 func RecordedMarks(root *cib.Element, ask redact.Marks) redact.Marks {
 	var known map[resources.AgentID][]string // read when it is first needed
 	return func(agent resources.AgentID) []string {

@@ -43,18 +43,24 @@ type Verdict struct {
 
 // Of returns the verdict for a forecast with its problems and conditions.
 func Of(f forecast.Forecast) Verdict {
-	v := Verdict{State: OK, Summary: "There are no problems", Problems: append([]problem.Problem{}, f.Problems...), Failover: f.Services, Conditions: f.Conditions}
+	v := Verdict{
+		State: OK, Summary: "There are no problems", Failover: f.Services, Conditions: f.Conditions,
+		Problems: append([]problem.Problem{}, f.Problems...), // a copy, because it is sorted below; never nil
+	}
 	if len(v.Problems) == 0 {
 		v.Problems = append(v.Problems, unmetConditions(f.Conditions)...)
 	}
 	slices.SortStableFunc(v.Problems, problem.Compare)
 	if len(v.Problems) > 0 {
-		v.State, v.Summary = State(strings.ToUpper(string(v.Problems[0].Severity))), v.Problems[0].Summary
+		worst := v.Problems[0]
+		// A severity has the name of its state, in lower case.
+		v.State, v.Summary = State(strings.ToUpper(string(worst.Severity))), worst.Summary
 	}
 	return v
 }
 
-// unmetConditions returns a warning for each condition that is false, so that none can be while the state is OK.
+// unmetConditions returns a warning for each condition that is false. So the state is never OK while a service is known
+// not to be serving, or not to be ready for a failover.
 func unmetConditions(all []forecast.Conditions) (found []problem.Problem) {
 	for _, v := range all {
 		add := func(kind problem.Kind, effect string, c forecast.Condition) {

@@ -10,8 +10,8 @@ import (
 	"systole/crm/planning/transition"
 )
 
-// ParseXML reads a transition graph. Its drawing is empty: the XML form does not carry it.
-// Errors name the synapse they are about.
+// ParseXML reads a transition graph. The result lacks what only the DOT drawing needs, because the XML does not carry
+// it. Errors name the synapse (an action with its inputs) that they are about.
 func ParseXML(src []byte) (*transition.Graph, error) {
 	root, err := cib.Parse(src)
 	if err != nil {
@@ -32,15 +32,16 @@ func FromElement(root *cib.Element) (*transition.Graph, error) {
 		FailedStartOffset:  root.Get("failed-start-offset"),
 		MigrationLimitText: root.Get("migration-limit"),
 	}}
-	var err error
-	number := func(e *cib.Element, name string, def int64) int64 {
+	var numberErr error // for the first attribute that is not a number
+	number := func(e *cib.Element, name string, ifAbsent int64) int64 {
 		text, found := e.Lookup(name)
 		if !found {
-			return def
+			return ifAbsent
 		}
 		n, parseErr := strconv.ParseInt(text, 10, 64)
-		if parseErr != nil && err == nil {
-			err = fmt.Errorf("transition graph: line %d: %s=%q of %s is not a number", e.Line(), name, text, e.Name())
+		if parseErr != nil && numberErr == nil {
+			numberErr = fmt.Errorf("transition graph: line %d: %s=%q of %s is not a number",
+				e.Line(), name, text, e.Name())
 		}
 		return n
 	}
@@ -66,8 +67,8 @@ func FromElement(root *cib.Element) (*transition.Graph, error) {
 		}
 		g.Synapses = append(g.Synapses, s)
 	}
-	if err != nil {
-		return nil, err
+	if numberErr != nil {
+		return nil, numberErr
 	}
 	return g, nil
 }
