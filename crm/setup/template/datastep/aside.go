@@ -76,7 +76,10 @@ func (a SetAside) reconcile(ctx context.Context, h Host) error {
 // outdatedDirs returns those of Dirs in which this machine's own files are not the service's data.
 func (a SetAside) outdatedDirs(ctx context.Context, h Host) ([]string, error) {
 	s := a.Service
-	mark, _ := os.ReadFile(s.Storage.MarkFile) // the second machine of a shared disk has none
+	mark, err := os.ReadFile(s.Storage.MarkFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the second machine of a shared disk has no mark
+		return nil, fmt.Errorf("the files of %s may be the data of %s: %w", s.Node, s.Name, err)
+	}
 	// In these two states of the storage, the data has not been copied to it yet, or has been copied back.
 	holdsData := string(mark) == Formatted.Text(s.Storage.Source) || string(mark) == Returned.Text(s.Storage.Source)
 	if holdsData && len(a.Dirs) > 0 {

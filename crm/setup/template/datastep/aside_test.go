@@ -106,6 +106,17 @@ func TestAuthoritativeFilesAreNotSetAside(t *testing.T) {
 	m.wantTree("the files", m.local(), originals)
 }
 
+func TestUnreadableMarkKeepsTheFilesInPlace(t *testing.T) {
+	m := newStandby(t)
+	originals := m.inCluster()
+	must(t, os.RemoveAll(m.Storage.MarkFile), os.Mkdir(m.Storage.MarkFile, 0o755)) // even root cannot read that
+	wantError(t, m.do(m.setAside()), "may be the data of app")
+	m.wantTree("the files", m.local(), originals)
+
+	must(t, os.Remove(m.Storage.MarkFile), m.do(m.setAside()))
+	m.wantEmptyAndProtected()
+}
+
 func TestOldCopyIsPutBackAfterAnyMishap(t *testing.T) {
 	needRoot(t)
 	atEachCall(t, Shared, allMishaps, func(m *machine, _ mishap, try attempt) {
