@@ -70,6 +70,29 @@ func (b beneath) sibling(suffix string) string {
 	return pathOf(b.parentFD) + filepath.Base(b.dir) + suffix
 }
 
+// followLinks returns a path of the file to which an entry of the directory leads, which is the entry itself unless it
+// is a symbolic link. [filepath.EvalSymlinks] would return an ordinary path, which may lead to the mounted files.
+func (b beneath) followLinks(name string) string {
+	const maxLinks = 40 // the kernel's limit; opening the result reports a loop
+	path := b.self() + name
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil { // it is no link, or opening it fails too
+			break
+		}
+		linkDir, _ := filepath.Split(path)
+		switch inside, isInside := strings.CutPrefix(target, b.dir+"/"); {
+		case isInside:
+			path = b.self() + inside
+		case filepath.IsAbs(target):
+			path = target
+		default:
+			path = linkDir + target
+		}
+	}
+	return path
+}
+
 // explain replaces the paths in /proc by the ordinary ones in an error's text.
 func (b beneath) explain(err error) error {
 	if err == nil {

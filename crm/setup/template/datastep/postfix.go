@@ -5,8 +5,12 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/google/renameio/v2"
+	"golang.org/x/sys/unix"
 )
 
 // This file makes Postfix's sendmail fail on the standby. It would otherwise accept mail into a queue that no server reads.
@@ -30,9 +34,9 @@ func (s Service) updatePostfix(outdated []string) operation {
 		}
 		return s.withOwnCopy(settings, func(local ownCopy, _ context.Context, _ Host) error {
 			if wanted {
-				return errors.Join(writeDurably(note, ""), setEnding(local.self()+"main.cf", refusesMail))
+				return errors.Join(writeDurably(note, ""), setEnding(local.beneath, refusesMail))
 			}
-			if err := setEnding(local.self()+"main.cf", ""); err != nil {
+			if err := setEnding(local.beneath, ""); err != nil {
 				return err
 			}
 			return os.Remove(note)
@@ -40,8 +44,9 @@ func (s Service) updatePostfix(outdated []string) operation {
 	}
 }
 
-// setEnding removes [refusesMail] from a main.cf, if that exists, and appends ending.
-func setEnding(file, ending string) error {
+// setEnding removes [refusesMail] from the machine's own main.cf, if that exists, and appends ending.
+func setEnding(settings beneath, ending string) error {
+	file := settings.followLinks("main.cf")
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -49,5 +54,33 @@ func setEnding(file, ending string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(strings.ReplaceAll(string(text), refusesMail, "")+ending), 0)
+	return replaceText(file, strings.ReplaceAll(string(text), refusesMail, "")+ending)
+}
+
+// replaceText gives an existing file a new text in one step, with the same owner and mode.
+func replaceText(file, text string) error {
+	var old unix.Stat_t
+	if err := unix.Stat(file, &old); err != nil {
+		return &os.PathError{Op: "stat", Path: file, Err: err}
+	}
+	// The directory is opened, because renameio would clean its path, and so misread a ".." after a link.
+	dir, name := filepath.Split(file)
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	next, err := renameio.NewPendingFile(name, renameio.WithRoot(root), renameio.WithExistingPermissions())
+	if err != nil {
+		return err
+	}
+	defer next.Cleanup()
+	_, err = next.WriteString(text)
+	if err := errors.Join(err, next.Chown(int(old.Uid), int(old.Gid))); err != nil {
+		return err
+	}
+	if err := next.CloseAtomicallyReplace(); err != nil {
+		return err
+	}
+	return syncFileSystem(dir)
 }
