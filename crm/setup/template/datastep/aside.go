@@ -169,7 +169,10 @@ func (c ownCopy) moveFilesOut(ctx context.Context, h Host) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	kept := h.keptIn(c.beneath)
+	kept, err := h.keptIn(c.beneath)
+	if err != nil {
+		return err
+	}
 	return h.inOrder(ctx,
 		c.setRecord(Unfinished),
 		moveContents(c.self(), c.sibling(movingSuffix), kept),
@@ -179,13 +182,17 @@ func (c ownCopy) moveFilesOut(ctx context.Context, h Host) error {
 
 // putBack undoes setAside. It completes that first, so that an interruption of either leaves no state of its own.
 func (c ownCopy) putBack(ctx context.Context, h Host) error {
+	kept, err := h.keptIn(c.beneath)
+	if err != nil {
+		return err
+	}
 	moving, leftovers := c.sibling(movingSuffix), c.sibling(c.service.leftoversSuffix())
 	return h.inOrder(ctx,
 		// Complete an interrupted setAside.
 		c.moveFilesOut, c.nameOldCopy(),
 		// Clear the directory of what has appeared in it since.
 		c.runProtection(allowWrites),
-		moveContents(c.self(), leftovers, h.keptIn(c.beneath)), removeIfEmpty(leftovers),
+		moveContents(c.self(), leftovers, kept), removeIfEmpty(leftovers),
 		// Move the old files back.
 		c.rename(c.service.oldCopySuffix(), movingSuffix),
 		c.setRecord(Unfinished),

@@ -235,6 +235,17 @@ func TestTheMachineKeepsWhatItNeeds(t *testing.T) {
 	wantFiles("old", slices.Concat(stays, goes, []string{"/etc/postfix/main.cf"})...)
 }
 
+func TestUnreadableAccountsKeepTheLoginFilesInPlace(t *testing.T) {
+	m := newStandby(t, "/var/lib/db")
+	keys := m.dirs[0] + "/.ssh/authorized_keys"
+	m.write(keys, "old")
+	must(t, os.MkdirAll(m.root+"/etc/passwd", 0o755)) // even root cannot read that
+	wantError(t, m.do(m.setAside()), "/etc/passwd")
+	if m.read(keys) != "old" {
+		t.Error("the keys are gone")
+	}
+}
+
 func TestSettingAsideOnOverlayfs(t *testing.T) {
 	m := newStandby(t, "/merged/app")
 	m.write(m.root+"/lower/app/sub/orders", "old")

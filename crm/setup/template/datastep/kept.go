@@ -34,8 +34,12 @@ func relativeTo(dir string, paths ...string) (inside []string) {
 	return inside
 }
 
-func (h Host) keptIn(local beneath) (kept keptFiles) {
-	for _, home := range h.homesIn(local) {
+func (h Host) keptIn(local beneath) (kept keptFiles, _ error) {
+	homes, err := h.homesIn(local)
+	if err != nil {
+		return keptFiles{}, err
+	}
+	for _, home := range homes {
 		kept.addLoginFiles(local, home)
 	}
 	for _, target := range h.linkTargetsIn(local.dir) {
@@ -43,15 +47,18 @@ func (h Host) keptIn(local beneath) (kept keptFiles) {
 	}
 	// Without this directory, Postfix's sendmail would try again forever, and such processes would pile up.
 	kept.writable = append(kept.writable, relativeTo(local.dir, h.systemPath(postfixQueue, "maildrop"))...)
-	return kept
+	return kept, nil
 }
 
 // homesIn returns the homes of the accounts that can log in, relative to the directory. All entries of /home count,
 // because their users may come from a directory service.
-func (h Host) homesIn(local beneath) (homes []string) {
+func (h Host) homesIn(local beneath) (homes []string, _ error) {
 	const homeField, shellField = 5, 6
 	noLoginShells := []string{"nologin", "false"}
-	accounts, _ := linesOf(h.systemPath("etc/passwd"))
+	accounts, err := linesOf(h.systemPath("etc/passwd"))
+	if err != nil {
+		return nil, err
+	}
 	for _, account := range accounts {
 		fields := strings.Split(account, ":")
 		if len(fields) > shellField && !slices.Contains(noLoginShells, filepath.Base(fields[shellField])) {
@@ -65,7 +72,8 @@ func (h Host) homesIn(local beneath) (homes []string) {
 		}
 	}
 	slices.Sort(homes)
-	return slices.DeleteFunc(slices.Compact(homes), func(home string) bool { return !isDirectory(local.self() + home) })
+	isMissing := func(home string) bool { return !isDirectory(local.self() + home) }
+	return slices.DeleteFunc(slices.Compact(homes), isMissing), nil
 }
 
 // addLoginFiles keeps what a login may need: .ssh, and files such as .profile or .google_authenticator. Some logins
