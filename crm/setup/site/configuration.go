@@ -12,8 +12,9 @@ import (
 	"strings"
 )
 
-// This file saves the servers' configuration in a backup, and compares it with this machine's after a restore. A restore does not put
-// those files in place: they may be for another release of the distribution, or name the addresses of other machines.
+// This file saves the servers' configuration in a backup, and compares it with this machine's after a restore.
+// A restore does not put those files in place: they may be for another release of the distribution, or name the
+// addresses of other machines.
 
 // configurationPaths returns the files and directories of this machine that match [Site.Configuration].
 func (s Site) configurationPaths() (paths []string) {
@@ -62,7 +63,8 @@ func (s Site) keepConfiguration() error {
 	return s.compareConfiguration(kept, "\nThe backup's files are in "+kept+"; copy those that you need, and run crm cluster copy.")
 }
 
-// compareConfiguration names the files in which a saved configuration differs from this machine's. If there are any, it adds advice.
+// compareConfiguration names the files in which a saved configuration differs from this machine's.
+// If there are any, it appends advice to that message.
 func (s Site) compareConfiguration(saved, advice string) error {
 	if !exists(saved) {
 		return nil
@@ -83,7 +85,8 @@ func (s Site) compareConfiguration(saved, advice string) error {
 			}
 		}))
 	}
-	if slices.Sort(differences); differences != nil {
+	slices.Sort(differences)
+	if differences != nil {
 		s.Notify("The servers' configuration differs from the backup's in these files, which a restore does not change:\n    " +
 			strings.Join(slices.Compact(differences), "\n    ") + advice)
 	}

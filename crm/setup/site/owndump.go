@@ -100,9 +100,10 @@ func indexDump(dump io.Reader) (dumpIndex, error) {
 // indexer is the state of [indexDump] between two lines.
 type indexer struct {
 	dumpIndex
-	dataBegins, creation *regexp.Regexp
+	dataBegins *regexp.Regexp // matches a comment that announces a part of a dataSection
+	creation   *regexp.Regexp // matches CREATE TABLE or CREATE VIEW; its group is the quoted name
 
-	offset    int64
+	offset    int64  // of the next piece, in bytes
 	database  string // the one that the current section belongs to
 	heading   string // the lines so far of a comment that names a database; a name may contain newlines
 	inRoutine bool   // the lines are the owner's text, and may look like the dump's own comments
@@ -119,9 +120,9 @@ func (x *indexer) begin(kind sectionKind) {
 func (x *indexer) read(p piece) error {
 	switch {
 	case !p.first, patterns().insert.Match(p.text), bytes.HasPrefix(p.text, []byte("(")):
-		// These are table rows, which need no parsing.
+		// These are table rows, which need no parsing: the rest of a long line, an INSERT, or a row on its own line.
 		x.completed = false
-	case !p.last:
+	case !p.last: // only rows may be too long for one piece
 		return errLineTooLong
 	default:
 		x.readLine(string(p.text))

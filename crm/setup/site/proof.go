@@ -13,9 +13,9 @@ import (
 	"systole/crm/setup/template/datastep"
 )
 
-// This file proves that visitors get the site from the storage that fails over. A front page does not show that: the virtual host
-// from before the cluster may still have the site's name, and serve an old copy, in which new uploads would be left behind.
-// So the web server is asked for a "probe", a file with a random name that only the storage has.
+// This file proves that visitors get the site from the storage that fails over. A front page does not show that:
+// the virtual host from before the cluster may still have the site's name, and serve an old copy, in which new uploads
+// would be left behind. So the web server is asked for a "probe", a file with a random name that only the storage has.
 
 // fetchTimeout bounds one request for a probe.
 const fetchTimeout = 15 * time.Second
@@ -55,12 +55,13 @@ func (s Site) CheckProbe(ctx context.Context, probe, address string) error {
 		path = "/" + contentDir + path
 	}
 	for i, name := range s.Names {
-		if strings.HasPrefix(name, "*") {
+		if strings.HasPrefix(name, "*") { // a wildcard cannot be requested
 			continue
 		}
 		result := s.askForProbe(ctx, name, path, address)
-		isHostName := i == 0 // an alias normally redirects to the host name
-		if result.origin == elsewhere || result.origin == unknownOrigin && isHostName {
+		isHostName := i == 0 // the others are aliases, which normally redirect to it and so have an unknown origin
+		isUnexpectedlyUnknown := result.origin == unknownOrigin && isHostName
+		if result.origin == elsewhere || isUnexpectedlyUnknown {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -84,8 +85,8 @@ type origin int
 
 const (
 	unknownOrigin origin = iota // the server has not answered, wants a password, or redirects to another name
-	storage
-	elsewhere
+	storage                     // the server has returned the probe
+	elsewhere                   // the server has answered for this name, but lacks the probe
 )
 
 type probeResult struct {
@@ -106,6 +107,7 @@ func (s Site) askForProbe(ctx context.Context, name, path, address string) probe
 	return plain
 }
 
+// askSite requests each of the probe's files from one site, such as http://blog.example.org, until one is served.
 func (s Site) askSite(ctx context.Context, site, path, address string) (result probeResult) {
 	for _, file := range datastep.ProbeFiles {
 		asking, cancel := context.WithTimeout(ctx, fetchTimeout)

@@ -24,6 +24,10 @@ import (
 // A backup may also have databases and directories besides the site's own, called "others". They may belong to other
 // sites, so by default they are restored only where they are missing or empty; see [Scope].
 //
+// An imported site has a recorded [Account], "own", which names its database; that one is in dumpFile, and the others
+// are in othersFile. An application that was "installed in place", without an import, has no such record. All its
+// backup's databases are in othersFile, and the restore must work out which of them is the site's.
+//
 // [Site.replace] calls the steps in this order: fill unpacks the backup into the directory "incoming", plan chooses
 // what to restore, and loadSite and loadRest load the dumps. Dumps are loaded as root and unchanged, because their
 // views and triggers may belong to any account, and use any database.
@@ -39,7 +43,7 @@ type Scope struct {
 	OnlySite bool
 }
 
-// includes reports whether another database or directory is restored.
+// includes reports whether another database or directory is restored. hasData is true if that would replace data.
 func (scope Scope) includes(name string, hasData bool) bool {
 	if scope.All || slices.Contains(scope.Also, name) {
 		return true
@@ -61,23 +65,23 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 type restoration struct {
 	Site
 	backup string
-	// dumped has the backup's databases that are restored.
-	dumped []dumpedDatabase
-	// kept names the others that the backup has, but that stay as they are.
-	kept []string
+	// chosen has the backup's databases that are restored.
+	chosen []dumpedDatabase
+	// untouched names the others that the backup has, but that stay as they are.
+	untouched []string
 }
 
 // dumpedDatabase is one database in the incoming directory.
 type dumpedDatabase struct {
-	name   string
-	isSite bool   // the site cannot start without it
-	file   string // dumpFile or othersFile
-	index  dumpIndex
+	name        string
+	siteMayNeed bool   // it is the site's database, or may be, so the site must not start without it
+	file        string // dumpFile or othersFile
+	index       dumpIndex
 }
 
 // spans returns the database's sections of one kind.
 func (d dumpedDatabase) spans(kind sectionKind) []span {
-	if d.file == dumpFile {
+	if d.file == dumpFile { // the dump of a single database does not name it
 		return d.index.spans(kind, "")
 	}
 	return d.index.spans(kind, d.name)
@@ -97,19 +101,13 @@ func (r *restoration) fill(ctx context.Context, incoming string) error {
 	return nil
 }
 
-// plan checks the dumps, and chooses what to restore.
-// It deletes the directories that are not restored from the incoming ones.
+// plan checks the dumps, chooses what to restore, and returns the databases that will be replaced.
+// All that stays in the incoming directory replaces the site's files, so plan deletes the unwanted directories there.
 func (r *restoration) plan(ctx context.Context, db server, own Account) (databases []string, _ error) {
 	if own.isKnown() { // if not, the application was installed in place, and its database is among the others
-		index, err := r.readDump(ctx, db, dumpFile)
-		if err != nil {
+		if err := r.chooseOwnDatabase(ctx, db, own); err != nil {
 			return nil, err
 		}
-		if gap := r.dumpGap(index.tables); gap != "" && !r.Force {
-			return nil, exit.Errorf(exit.DataErr, "the backup's database is incomplete, because %s; "+
-				"use an earlier backup, or go on regardless with crm -F", gap)
-		}
-		r.dumped = []dumpedDatabase{{name: own.Database, isSite: true, file: dumpFile, index: index}}
 	}
 	directories, err := otherDirectories(r.path(incomingDir))
 	if err != nil {
@@ -131,11 +129,11 @@ func (r *restoration) plan(ctx context.Context, db server, own Account) (databas
 	if err != nil {
 		return nil, err
 	}
-	if r.kept != nil {
-		r.Notify("These stay as they are, although the backup has them: " + strings.Join(r.kept, ", ") +
+	if r.untouched != nil {
+		r.Notify("These stay as they are, although the backup has them: " + strings.Join(r.untouched, ", ") +
 			". To take one back too, add --also NAME, or --all.")
 	}
-	for _, d := range r.dumped {
+	for _, d := range r.chosen {
 		databases = append(databases, d.name)
 	}
 	if r.DryRun {
@@ -144,9 +142,23 @@ func (r *restoration) plan(ctx context.Context, db server, own Account) (databas
 	return databases, nil
 }
 
+// chooseOwnDatabase chooses the database of an imported site. It refuses an incomplete one, unless it is forced.
+func (r *restoration) chooseOwnDatabase(ctx context.Context, db server, own Account) error {
+	index, err := r.readDump(ctx, db, dumpFile)
+	if err != nil {
+		return err
+	}
+	if gap := r.dumpGap(index.tables); gap != "" && !r.Force {
+		return exit.Errorf(exit.DataErr, "the backup's database is incomplete, because %s; "+
+			"use an earlier backup, or go on regardless with crm -F", gap)
+	}
+	r.chosen = []dumpedDatabase{{name: own.Database, siteMayNeed: true, file: dumpFile, index: index}}
+	return nil
+}
+
 // readOthers returns the index of the other databases, which is empty if none of them can be wanted.
 func (r *restoration) readOthers(ctx context.Context, db server, own Account) (dumpIndex, error) {
-	if !own.isKnown() {
+	if !own.isKnown() { // the site's database is among them, so even --only-site needs this dump
 		return r.readDump(ctx, db, othersFile)
 	}
 	if r.Scope.OnlySite && len(r.Scope.Also) == 0 {
@@ -182,7 +194,8 @@ func (r *restoration) readDump(ctx context.Context, db server, name string) (dum
 	return index, nil
 }
 
-// chooseDatabases decides on each database in the dump of the others.
+// chooseDatabases adds each database in the dump of the others to r.chosen or to r.untouched. It refuses to leave out
+// one that may be the site's, unless the user has named the wanted ones with --also.
 func (r *restoration) chooseDatabases(
 	ctx context.Context, db server, own Account, others dumpIndex, hasOtherDirectories bool,
 ) error {
@@ -195,16 +208,17 @@ func (r *restoration) chooseDatabases(
 		siteDatabase = r.inPlaceDatabase(others.databases(), hasOtherDirectories)
 	}
 	for _, name := range others.databases() {
-		inUse, err := db.hasContent(ctx, name)
+		hasContent, err := db.hasContent(ctx, name)
 		if err != nil {
 			return err
 		}
 		isSite := name == siteDatabase
 		// If it is not known which database is the site's, each one that is restored may be.
 		mayBeSite := isSite || siteDatabase == ""
-		hasData := inUse && !slices.Contains(unfinished, name)
+		hasData := hasContent && !slices.Contains(unfinished, name) // half of an earlier restore may be replaced
 		if isSite || r.Scope.includes(name, hasData) {
-			r.dumped = append(r.dumped, dumpedDatabase{name: name, isSite: mayBeSite, file: othersFile, index: others})
+			database := dumpedDatabase{name: name, siteMayNeed: mayBeSite, file: othersFile, index: others}
+			r.chosen = append(r.chosen, database)
 			continue
 		}
 		if mayBeSite && len(r.Scope.Also) == 0 {
@@ -212,7 +226,7 @@ func (r *restoration) chooseDatabases(
 				"so the backup does not say which of its databases (%s) is the site's; "+
 				"name that one with --also NAME, or take all back with --all", strings.Join(others.databases(), ", "))
 		}
-		r.kept = append(r.kept, "the database "+name)
+		r.untouched = append(r.untouched, "the database "+name)
 	}
 	return nil
 }
@@ -240,15 +254,17 @@ func otherDirectories(dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(own, name) }), err
 }
 
-// chooseDirectories deletes those of the other directories from the incoming one that are not to be restored.
+// chooseDirectories deletes the incoming copy of each other directory that is not to be restored, so that the swap
+// leaves the present one alone.
 func (r *restoration) chooseDirectories(names []string) error {
 	for _, name := range names {
 		entries, err := os.ReadDir(r.path(name) + "/") // with the slash, a named pipe fails instead of blocking
 		isEmptyDirectory := err == nil && len(entries) == 0
-		if r.Scope.includes(name, exists(r.path(name)) && !isEmptyDirectory) {
+		hasData := exists(r.path(name)) && !isEmptyDirectory
+		if r.Scope.includes(name, hasData) {
 			continue
 		}
-		r.kept = append(r.kept, r.path(name))
+		r.untouched = append(r.untouched, r.path(name))
 		if err := os.RemoveAll(r.path(incomingDir, name)); err != nil {
 			return err
 		}
@@ -256,7 +272,7 @@ func (r *restoration) chooseDirectories(names []string) error {
 	return nil
 }
 
-// unfinishedDatabases returns those that an earlier restore began to load, and did not finish.
+// unfinishedDatabases returns the databases that an earlier restore began to load, and did not finish.
 // They have tables, but are no site's data.
 func (s Site) unfinishedDatabases() (names []string, _ error) {
 	text, err := nofollow.ReadFile(s.path(unfinishedFile))
@@ -269,15 +285,15 @@ func (s Site) unfinishedDatabases() (names []string, _ error) {
 	return names, err
 }
 
-// loadSite loads the tables of the site's own database.
+// loadSite loads the tables of the site's own database, or of each database that may be the site's.
 func (r *restoration) loadSite(ctx context.Context, db server, own Account) error {
 	if own.isKnown() {
 		if err := r.create(ctx, db, own); err != nil {
 			return err
 		}
 	}
-	for _, d := range r.dumped {
-		if !d.isSite {
+	for _, d := range r.chosen {
+		if !d.siteMayNeed {
 			continue
 		}
 		if err := r.loadTables(ctx, db, d); err != nil {
@@ -291,8 +307,8 @@ func (r *restoration) loadSite(ctx context.Context, db server, own Account) erro
 // which need their definers.
 func (r *restoration) loadRest(ctx context.Context, db server, own Account) error {
 	var failures []error
-	for _, d := range r.dumped {
-		if !d.isSite {
+	for _, d := range r.chosen {
+		if !d.siteMayNeed {
 			failures = append(failures, r.loadTables(ctx, db, d))
 		}
 	}
@@ -300,7 +316,7 @@ func (r *restoration) loadRest(ctx context.Context, db server, own Account) erro
 	if !r.Scope.OnlySite || !own.isKnown() {
 		failures = append(failures, r.loadAccounts(ctx, db, own))
 	}
-	for _, d := range r.dumped {
+	for _, d := range r.chosen {
 		for _, view := range d.spans(viewSection) {
 			failures = append(failures, r.loadView(ctx, db, d, view))
 		}
@@ -353,6 +369,7 @@ func (r *restoration) loadTables(ctx context.Context, db server, d dumpedDatabas
 	return r.recordUnfinished(unfinished)
 }
 
+// recordUnfinished saves the list that [Site.unfinishedDatabases] returns.
 func (s Site) recordUnfinished(databases []string) error {
 	if len(databases) == 0 {
 		return os.Remove(s.path(unfinishedFile))
@@ -361,6 +378,7 @@ func (s Site) recordUnfinished(databases []string) error {
 	return renameio.WriteFile(s.path(unfinishedFile), text, 0o600, renameio.WithTempDir(s.Dir))
 }
 
+// loadSpans runs parts of an incoming dump as the database's root. The options are for the database client.
 func (r *restoration) loadSpans(
 	ctx context.Context, db server, d dumpedDatabase, spans []span, options ...string,
 ) error {
@@ -372,6 +390,7 @@ func (r *restoration) loadSpans(
 	return r.execute(ctx, db, r.Root, d.index.statements(file, spans...), options...)
 }
 
+// unpack copies or extracts a backup into incoming. It leaves out, and reports, an archive's paths that are too long.
 func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	if isBackup(backup) { // a directory, which needs no unpacking
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))

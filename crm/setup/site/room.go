@@ -10,12 +10,13 @@ import (
 	"systole/crm/api/exit"
 )
 
-// This file ends work that is about to fill a file system.
+// This file cancels a backup, an import or a restore that is about to fill a file system, because the running site
+// would fail on a full disk.
 
 const (
 	// reserve is the space that a command leaves to the running site, in bytes.
 	reserve       = 32 << 20
-	spaceInterval = 50 * time.Millisecond
+	spaceInterval = 50 * time.Millisecond // between two checks of the free space
 )
 
 // room is the free space that must remain in a directory.
@@ -34,6 +35,7 @@ func diskSpace(dir string) (free, size uint64) {
 	return disk.Bavail * uint64(disk.Bsize), disk.Blocks * uint64(disk.Bsize)
 }
 
+// check returns r.full if less than the reserve is free. It passes if the free space is not known.
 func (r room) check() error {
 	if free, size := diskSpace(r.dir); size > 0 && free < r.reserve {
 		return r.full
