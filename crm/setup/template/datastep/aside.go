@@ -21,6 +21,9 @@ import (
 //	/var/lib/postgresql.standby-pg   what package scripts have left in the mount point, once the cluster has given it up
 //
 // The contents move, and the directory stays: the cluster may mount on it at any moment, or has already done so.
+//
+// Two kinds of files record the state. The "mark" says what was last done with this machine's storage; see [Mark].
+// Each directory that is set aside has an [AsideFile].
 
 // StaysInPlace reports whether a directory is never set aside.
 // Client programs and package scripts need their settings in /etc.
@@ -49,18 +52,19 @@ func (a SetAside) Run(ctx context.Context, h Host) error {
 	return a.Service.locked(ctx, h, a.reconcile)
 }
 
+// reconcile sets the outdated directories aside, and puts the files of all others back.
 func (a SetAside) reconcile(ctx context.Context, h Host) error {
 	s := a.Service
 	outdated, err := a.outdatedDirs(ctx, h)
 	if err != nil {
 		return err
 	}
-	aside, err := s.dirsSetAside()
+	asideDirs, err := s.dirsSetAside()
 	if err != nil {
 		return err
 	}
 	var ops []operation
-	for _, dir := range aside { // first, because an update may replace a directory by its parent
+	for _, dir := range asideDirs { // first, because an update may replace a directory by its parent
 		if !slices.Contains(outdated, dir) {
 			ops = append(ops, s.withOwnCopy(dir, ownCopy.putBack))
 		}
@@ -74,6 +78,7 @@ func (a SetAside) reconcile(ctx context.Context, h Host) error {
 }
 
 // outdatedDirs returns those of Dirs in which this machine's own files are not the service's data.
+// It fails if the mark says that they may be the only current copy, or cannot be read.
 func (a SetAside) outdatedDirs(ctx context.Context, h Host) ([]string, error) {
 	s := a.Service
 	mark, err := os.ReadFile(s.Storage.MarkFile)
@@ -81,13 +86,14 @@ func (a SetAside) outdatedDirs(ctx context.Context, h Host) ([]string, error) {
 		return nil, fmt.Errorf("the files of %s may be the data of %s: %w", s.Node, s.Name, err)
 	}
 	// In these two states of the storage, the data has not been copied to it yet, or has been copied back.
-	holdsData := string(mark) == Formatted.Text(s.Storage.Source) || string(mark) == Returned.Text(s.Storage.Source)
-	if holdsData && len(a.Dirs) > 0 {
+	ownFilesMayBeData := string(mark) == Formatted.Text(s.Storage.Source) ||
+		string(mark) == Returned.Text(s.Storage.Source)
+	if ownFilesMayBeData && len(a.Dirs) > 0 {
 		return nil, fmt.Errorf("the files of %s may be the data of %s; finish the last --apply or --remove",
 			s.Node, s.Name)
 	}
 	wasLoaded, err := h.Cluster.AnyNodeHas(ctx, s.Attribute, Origin)
-	if err != nil || !wasLoaded { // the standby may be prepared first
+	if err != nil || !wasLoaded { // the standby may be prepared before the cluster has the service
 		return a.Dirs, err
 	}
 	// The owner may have deleted a directory's resource. The units then use the local files, which must stay.
@@ -116,12 +122,12 @@ type Unprotect struct{ Service Service }
 func (u Unprotect) Run(ctx context.Context, h Host) error {
 	s := u.Service
 	return s.locked(ctx, h, func(ctx context.Context, h Host) error {
-		aside, err := s.dirsSetAside()
+		asideDirs, err := s.dirsSetAside()
 		if err != nil {
 			return err
 		}
 		var ops []operation
-		for _, dir := range aside {
+		for _, dir := range asideDirs {
 			ops = append(ops, s.withOwnCopy(dir, ownCopy.release))
 		}
 		return h.inOrder(ctx, append(ops, s.updateDpkgHook, s.updatePostfix(nil))...)
@@ -151,10 +157,11 @@ func (s Service) withOwnCopy(dir string, do func(ownCopy, context.Context, Host)
 			return err
 		}
 		defer local.close()
-		return local.explain(do(ownCopy{local, s, AsideFile(s.Storage.MarkFile, dir)}, ctx, h))
+		return local.withOrdinaryPaths(do(ownCopy{local, s, AsideFile(s.Storage.MarkFile, dir)}, ctx, h))
 	}
 }
 
+// setAside moves the old files to the old copy, and write-protects the directory.
 func (c ownCopy) setAside(ctx context.Context, h Host) error {
 	return h.inOrder(ctx, c.moveFilesOut, c.nameOldCopy(), c.runProtection(writeProtect))
 }
@@ -174,13 +181,14 @@ func (c ownCopy) moveFilesOut(ctx context.Context, h Host) error {
 		return err
 	}
 	return h.inOrder(ctx,
-		c.setRecord(Unfinished),
+		c.writeAsideFile(Unfinished),
 		moveContents(c.self(), c.sibling(movingSuffix), kept),
 		syncOp(c.self()),
-		c.setRecord(h.protectionScript(ctx, c.beneath, kept)))
+		c.writeAsideFile(h.protectionScript(ctx, c.beneath, kept)))
 }
 
-// putBack undoes setAside. It completes that first, so that an interruption of either leaves no state of its own.
+// putBack undoes setAside. It first completes an interrupted setAside or putBack as a setAside, so that it always
+// begins from the same state.
 func (c ownCopy) putBack(ctx context.Context, h Host) error {
 	kept, err := h.keptIn(c.beneath)
 	if err != nil {
@@ -188,29 +196,31 @@ func (c ownCopy) putBack(ctx context.Context, h Host) error {
 	}
 	moving, leftovers := c.sibling(movingSuffix), c.sibling(c.service.leftoversSuffix())
 	return h.inOrder(ctx,
-		// Complete an interrupted setAside.
+		// Gather all old files in the old copy.
 		c.moveFilesOut, c.nameOldCopy(),
 		// Clear the directory of what has appeared in it since.
 		c.runProtection(allowWrites),
 		moveContents(c.self(), leftovers, kept), removeIfEmpty(leftovers),
 		// Move the old files back.
-		c.rename(c.service.oldCopySuffix(), movingSuffix),
-		c.setRecord(Unfinished),
+		c.renameSibling(c.service.oldCopySuffix(), movingSuffix),
+		c.writeAsideFile(Unfinished),
 		moveContents(moving, c.self(), keptFiles{}), removeIfEmpty(moving),
 		syncOp(c.self()),
-		c.removeRecord)
+		c.removeAsideFile)
 }
 
 // release lifts the write protection, and forgets that the directory was set aside.
 func (c ownCopy) release(ctx context.Context, h Host) error {
-	return h.inOrder(ctx, c.nameOldCopy(), c.runProtection(allowWrites), c.removeRecord)
+	return h.inOrder(ctx, c.nameOldCopy(), c.runProtection(allowWrites), c.removeAsideFile)
 }
 
 // nameOldCopy gives the directory that has received the old files its final name.
-func (c ownCopy) nameOldCopy() operation { return c.rename(movingSuffix, c.service.oldCopySuffix()) }
+func (c ownCopy) nameOldCopy() operation {
+	return c.renameSibling(movingSuffix, c.service.oldCopySuffix())
+}
 
-// rename renames a sibling of the directory, if it exists. One that is in the way gets a numbered suffix.
-func (c ownCopy) rename(fromSuffix, toSuffix string) operation {
+// renameSibling renames a sibling of the directory, if it exists. One that is in the way gets a numbered suffix.
+func (c ownCopy) renameSibling(fromSuffix, toSuffix string) operation {
 	return func(ctx context.Context, h Host) error {
 		if found, err := exists(c.sibling(fromSuffix)); !found {
 			return err
@@ -219,11 +229,11 @@ func (c ownCopy) rename(fromSuffix, toSuffix string) operation {
 	}
 }
 
-func (c ownCopy) setRecord(text string) operation {
+func (c ownCopy) writeAsideFile(text string) operation {
 	return func(context.Context, Host) error { return writeDurably(c.asideFile, text) }
 }
 
-func (c ownCopy) removeRecord(context.Context, Host) error { return os.Remove(c.asideFile) }
+func (c ownCopy) removeAsideFile(context.Context, Host) error { return os.Remove(c.asideFile) }
 
 // moveContents moves all but the kept files from one directory into another, which only root may enter if it is new. It
 // merges directories that exist in both. It does nothing if from does not exist.

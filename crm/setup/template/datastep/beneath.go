@@ -38,6 +38,7 @@ func openBeneath(dir string) (beneath, error) {
 		return beneath{}, &os.PathError{Op: "open", Path: dir, Err: err}
 	}
 	b := beneath{dir, parentFD, dirFD}
+	// A directory that is not on its parent's mount is the mounted one. If that is unknown, it may be.
 	if id := mountID(dirFD); id == "" || id != mountID(parentFD) {
 		b.close()
 		return beneath{}, fmt.Errorf("this machine's own %s is hidden by a mount; "+
@@ -62,7 +63,7 @@ func (b beneath) close() {
 // pathOf returns a path for an open directory that child processes can use too. The slash makes lstat follow the link.
 func pathOf(fd int) string { return fmt.Sprintf("/proc/%d/fd/%d/", os.Getpid(), fd) }
 
-// self returns a path of the directory itself.
+// self returns a path of the directory itself. It ends with a slash, so a name can be appended.
 func (b beneath) self() string { return pathOf(b.dirFD) }
 
 // sibling returns a path of the file beside the directory whose name has this suffix.
@@ -93,8 +94,8 @@ func (b beneath) followLinks(name string) string {
 	return path
 }
 
-// explain replaces the paths in /proc by the ordinary ones in an error's text.
-func (b beneath) explain(err error) error {
+// withOrdinaryPaths replaces the paths in /proc by the ordinary ones in an error's text.
+func (b beneath) withOrdinaryPaths(err error) error {
 	if err == nil {
 		return nil
 	}

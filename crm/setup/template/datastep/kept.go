@@ -34,6 +34,8 @@ func relativeTo(dir string, paths ...string) (inside []string) {
 	return inside
 }
 
+// keptIn returns what must stay in a directory: the files that logins need, those to which links in /etc lead,
+// and Postfix's maildrop.
 func (h Host) keptIn(local beneath) (kept keptFiles, _ error) {
 	homes, err := h.homesIn(local)
 	if err != nil {
@@ -118,6 +120,7 @@ func linkTarget(link, dir string) string {
 // "current" in current/app.service. It returns nil if the path leads to anything else, or out of the directory.
 func fileAndLinksTo(local beneath, path string) (links []string) {
 	const maxLinks = 8
+	// The path is resolved one name at a time. After each link, that begins again at the top of the directory.
 	reached, remaining := ".", strings.Split(path, "/")
 	for len(remaining) > 0 && len(links) <= maxLinks {
 		next := filepath.Join(reached, remaining[0])

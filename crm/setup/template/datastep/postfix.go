@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file makes Postfix's sendmail fail on the standby. It would otherwise accept mail into a queue that no server reads.
+// This file makes Postfix's sendmail fail on the standby.
+// It would otherwise accept mail into a queue that no server reads.
 
 const (
 	postfixQueue    = "var/spool/postfix"
@@ -22,24 +23,25 @@ const (
 	refusesMail = "\n# Written by crm template service: this machine's own queue is not in use.\nauthorized_submit_users =\n"
 )
 
-// updatePostfix adds [refusesMail] if both the queue and the settings are among the outdated directories. Otherwise it removes it.
+// updatePostfix adds [refusesMail] if both the queue and the settings are among the outdated directories.
+// Otherwise it removes that text, if this service has added it.
 func (s Service) updatePostfix(outdated []string) operation {
 	return func(ctx context.Context, h Host) error {
 		settings := h.systemPath(postfixSettings)
-		wanted := slices.Contains(outdated, settings) && slices.Contains(outdated, h.systemPath(postfixQueue))
-		note := s.Storage.MarkFile + ".postfix" // tells this service's change from that of another
-		changed, err := exists(note)
-		if !wanted && !changed {
+		mustRefuseMail := slices.Contains(outdated, settings) && slices.Contains(outdated, h.systemPath(postfixQueue))
+		editRecord := s.Storage.MarkFile + ".postfix" // exists if this service, and not another, has edited main.cf
+		hasEdited, err := exists(editRecord)
+		if !mustRefuseMail && !hasEdited {
 			return err
 		}
 		return s.withOwnCopy(settings, func(local ownCopy, _ context.Context, _ Host) error {
-			if wanted {
-				return errors.Join(writeDurably(note, ""), setEnding(local.beneath, refusesMail))
+			if mustRefuseMail {
+				return errors.Join(writeDurably(editRecord, ""), setEnding(local.beneath, refusesMail))
 			}
 			if err := setEnding(local.beneath, ""); err != nil {
 				return err
 			}
-			return os.Remove(note)
+			return os.Remove(editRecord)
 		})(ctx, h)
 	}
 }

@@ -25,9 +25,11 @@ const (
 	allowWrites  protection = "-i"
 )
 
-// protectionText takes the directory and find's arguments for the exceptions. The script's second argument is a path
-// that leads beneath any mount. Without it, the script leaves a mounted directory alone. It checks again after cd,
-// which pins what it has entered, so that a failover at that moment cannot make it protect the real data.
+// protectionText is the script. Its two %s are the directory, and find's arguments that skip what stays writable.
+//
+// Systole passes a second argument, a path that leads beneath any mount. dpkg passes none, and the script then leaves
+// a mounted directory alone. It checks again after cd, which pins what it has entered, so that a failover at that
+// moment cannot make it protect the real data.
 const protectionText = `# Written by crm template service. Run this with +i or -i to forbid or allow writes to the unused mount point.
 dir=%s
 if [ -n "$2" ]; then
@@ -40,6 +42,7 @@ change() { find . -xdev %s\( -type d -o -type f \) -exec chattr "$1" {} +; }
 change "$1" 2>/dev/null || change "$1"
 `
 
+// protectionScript returns the script for a directory. It is only a comment if the flag cannot or must not be used.
 func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFiles) string {
 	if _, err := unix.IoctlGetUint32(local.dirFD, unix.FS_IOC_GETFLAGS); err != nil {
 		return "# This file system has no immutable flag.\n"
@@ -57,6 +60,7 @@ func (h Host) protectionScript(ctx context.Context, local beneath, kept keptFile
 // ShellQuote makes one word of a shell command of any text.
 func ShellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
+// runProtection runs the directory's script, which is stored in its [AsideFile].
 func (c ownCopy) runProtection(change protection) operation {
 	return program("sh", c.asideFile, string(change), c.self())
 }
