@@ -24,9 +24,10 @@ type Edit struct {
 	Properties PropertyChanges
 	// Nodes are node statements to add, because the merge ignores nodes.
 	Nodes [][]string
-	// Withdraws are attributes that all nodes lose, and Deletes are objects that go if they exist.
+	// Withdraws are the attributes that are removed from all nodes.
 	Withdraws []catalog.Attribute
-	Deletes   []string
+	// Deletes are the IDs of objects that are deleted if they exist.
+	Deletes []string
 	// Revise makes a further change to the merged configuration, or refuses the edit. It may be nil.
 	Revise func(configuration *cib.Element) (*cib.Element, error)
 }
@@ -44,7 +45,8 @@ func (s Site) editFrom(recorded, stored Site, c Cluster) Edit {
 	return e
 }
 
-// Rebuilding returns the edit that gives a lost site the values of its new machines. It does not let the site start.
+// Rebuilding returns the edit that gives a lost site the values of its new machines. A site is lost if the
+// cluster has its resources, but all its machines are new. The edit does not let the site start.
 func (s Site) Rebuilding(c Cluster) (Edit, error) {
 	e := Edit{Texts: []string{s.Configuration}, Withdraws: s.Names().Attributes()}
 	// If the backup was made while the mirror was broken, DRBD has barred all machines but a lost one.
@@ -70,8 +72,9 @@ type Rebuilder interface {
 	PlanRebuild(before Site, c Cluster, e *Edit)
 }
 
-// Apply makes the edit in a draft, and returns the template's changes that collide with the owner's, which stay. parse
-// turns one of the texts into a configuration. A single text has nothing to merge with, and replaces its objects.
+// Apply makes the edit in a draft. It returns the template's changes that it has skipped, because they collide with the
+// owner's. parse turns one of the texts into a configuration. A single text has nothing to merge with, and replaces its
+// objects.
 func (e Edit) Apply(d *clitext.Draft, parse func(text string) (*cib.Element, error)) (skipped []string, err error) {
 	var parsed []*cib.Element
 	for _, text := range e.Texts {

@@ -31,7 +31,7 @@ type Goal struct {
 }
 
 // Goal completes the given answers. c must have been inspected with [Template.Questions]. prompt is nil in a script.
-// The choices are all values of a site that is not loaded, and otherwise those that change.
+// The choices are for the user to see: all values of a site that is not loaded, and otherwise those that change.
 func (t *Template) Goal(
 	given form.Answers, c Cluster, prompt form.Prompter, today string,
 ) (g Goal, choices []form.Choice, err error) {
@@ -128,16 +128,17 @@ func (t *Template) change(given form.Answers, c Cluster) (form.Answers, []form.C
 	var choices []form.Choice
 	var refusals []error
 	for _, v := range form.Settable(t.Variables()) {
-		was, is := stored[v.Name], wanted[v.Name]
-		if was == is || is == "" {
+		oldValue, newValue := stored[v.Name], wanted[v.Name]
+		if oldValue == newValue || newValue == "" {
 			continue
 		}
-		choices = append(choices, form.Choice{Name: v.Name, Value: is, Origin: "was " + cmp.Or(was, "not used")})
+		origin := "was " + cmp.Or(oldValue, "not used")
+		choices = append(choices, form.Choice{Name: v.Name, Value: newValue, Origin: origin})
 		changesOldMachine := v.Update == form.ForNewMachine && !after.differsOnlyForNewMachines(before, c)
 		isFixed := v.Update == form.Fixed || changesOldMachine
-		if isFixed && was != "" && changes[v.Name] != "" {
+		if isFixed && oldValue != "" && changes[v.Name] != "" { // a fixed variable may still get its first value
 			const fixed = "%s cannot change while the %s exists; it is %s"
-			refusals = append(refusals, fmt.Errorf(fixed, v.Name, t.Noun, was))
+			refusals = append(refusals, fmt.Errorf(fixed, v.Name, t.Noun, oldValue))
 		}
 	}
 	if refusals != nil {
@@ -189,6 +190,7 @@ func givenSecrets(stored, given form.Answers) form.Answers {
 	return some
 }
 
+// storedOrigin is shown as the origin of a value that a lost site keeps.
 const storedOrigin = "stored in the cluster"
 
 func (s Site) explicitAnswers() form.Answers { return s.Template.explicit(form.Read(s.Answers.Text)) }

@@ -15,7 +15,7 @@ import (
 
 // properties returns the cluster properties that this release renders for the site.
 func (s Site) properties() map[string]string {
-	s.Rendered.Configuration = s.Configuration
+	s.Rendered.Configuration = s.Configuration // in this copy of s, for Statements to read
 	all := map[string]string{}
 	for _, pair := range slices.Concat(s.Statements("property")...) {
 		if name, value, isPair := strings.Cut(pair, "="); isPair {
@@ -30,7 +30,7 @@ type PropertyChanges map[string]string
 
 // propertyChanges returns what differs between the properties of before and those of s.
 func (s Site) propertyChanges(before Site, c Cluster) PropertyChanges {
-	before.today = s.today
+	before.today = s.today // a different date alone is no change
 	was, is := before.properties(), s.properties()
 	changes := PropertyChanges{}
 	for _, name := range Union(slices.Collect(maps.Keys(was)), slices.Collect(maps.Keys(is))) {
@@ -39,7 +39,8 @@ func (s Site) propertyChanges(before Site, c Cluster) PropertyChanges {
 		}
 	}
 	const takeover = "two-node-takeover"
-	if value, differs := changes[takeover]; differs && value == "" && s.hasOtherSites(c) {
+	value, differs := changes[takeover]
+	if isDeleted := differs && value == ""; isDeleted && s.hasOtherSites(c) {
 		changes[takeover] = "addresses" // the other site's virtual IP must still move at once
 	}
 	return changes

@@ -77,8 +77,9 @@ func renamed(list string, from, to []string) string {
 // isNew reports whether a node is a member that has answered, and was never prepared for the site.
 func (s Site) isNew(c Cluster, node string) bool {
 	m := c.Machine(node)
-	isAdmitted := c.HasAttribute(node, s.Names().Attribute())
-	return c.IsMember(node) && m.Error == "" && m.Answers == "" && !isAdmitted
+	isAdmitted := c.HasAttribute(node, s.Names().Attribute()) // the site may run on it
+	hasAnswered, hasRecord := m.Error == "", m.Answers != ""
+	return c.IsMember(node) && hasAnswered && !hasRecord && !isAdmitted
 }
 
 // machineValues has the values that describe one machine of a pair.
@@ -114,13 +115,13 @@ func (s Site) refitStorage(changes form.Answers, c Cluster, nodes form.Both[stri
 		if !s.isNew(c, node) {
 			continue
 		}
-		m, h := c.Machine(node), &perMachine[i]
-		h.hostname = m.Hostname
-		if !HasAddress(m, h.mirror) && c.Addresses[node].IsGlobalUnicast() {
-			h.mirror = c.Addresses[node]
+		machine, values := c.Machine(node), &perMachine[i]
+		values.hostname = machine.Hostname
+		if !HasAddress(machine, values.mirror) && c.Addresses[node].IsGlobalUnicast() {
+			values.mirror = c.Addresses[node]
 		}
-		if !HasFile(m, h.disk) {
-			h.disk = cmp.Or(onlyBlankDisk(m), h.disk)
+		if !HasFile(machine, values.disk) {
+			values.disk = cmp.Or(onlyBlankDisk(machine), values.disk)
 		}
 	}
 	changes.Add(storageVariable, perMachine[0].disk+","+perMachine[1].disk)

@@ -41,9 +41,10 @@ const (
 type Job struct {
 	Node string
 	Task Task
-	// Update is nil unless the machine's record differs from the goal. Steps follow it.
+	// Update is nil unless the machine's record (its copy of the site's values) differs from the goal.
 	Update *PlannedUpdate
-	Steps  []Step
+	// Steps run after the update.
+	Steps []Step
 	// OnlyUpdates is true if the machine lacks nothing else, so that it need not be inspected again after its update.
 	OnlyUpdates bool
 }
@@ -80,7 +81,7 @@ func (g Goal) Rollout(c Cluster) (r Rollout, err error) {
 
 // machineJobs returns the job of each machine that needs one, and records those that must be skipped.
 func (r *Rollout) machineJobs(g Goal, c Cluster, updates map[string]*PlannedUpdate) (beforeLoad, afterLoad []Job) {
-	// The leader or the creator comes first, and then the rest of the pair. Only one of those two is set.
+	// The leader or the creator comes first, and then the other machines. Only one of those two is set.
 	nodes := distinct([]string{g.Leader, r.Creator}, r.Site.Members(), slices.Sorted(maps.Keys(r.Steps)))
 	for _, node := range Without(nodes, []string{""}) {
 		job := Job{Node: node, Task: Match, Update: updates[node], Steps: r.Steps[node]}
@@ -171,6 +172,7 @@ func (r Rollout) isSkipped(node string) bool {
 	return slices.ContainsFunc(r.Skipped, func(s Skipped) bool { return s.Node == node })
 }
 
+// rolloutWarnings returns what the owner should know before confirming the plan. rebuilds is [Rollout.Rebuilds].
 func (s Site) rolloutWarnings(c Cluster, rebuilds bool) []string {
 	if !s.Template.Loaded(c) {
 		warnings := s.Warnings(c)
@@ -183,7 +185,9 @@ func (s Site) rolloutWarnings(c Cluster, rebuilds bool) []string {
 	warnings := s.VoteWarnings(c)
 	latest, _ := s.Template.Latest(c) // the caller has rendered it
 	id := s.Names().ID(catalog.VIP)
-	if actual := c.VirtualIPs[id]; actual.IsValid() && actual != latest.Address && actual != s.Address {
+	actual := c.VirtualIPs[id]
+	wasEditedByHand := actual.IsValid() && actual != latest.Address && actual != s.Address
+	if wasEditedByHand {
 		const edited = "your edit is kept: the resource %s has the address %s, and not %s; specify address=%[2]s"
 		warnings = append(warnings, fmt.Sprintf(edited, id, actual, s.Address))
 	}

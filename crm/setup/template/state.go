@@ -37,11 +37,13 @@ func (t *Template) Lost(c Cluster) bool {
 	mayHaveSurvived := func(m inspect.Machine) bool {
 		// A restore removes the attribute from a new machine, unless the backup has no values.
 		isAdmitted := c.HasAttribute(m.Node, t.Names().Attribute()) && len(stored.Values) > 0
-		return m.Error != "" || m.Answers != "" || isAdmitted
+		isUnknown, hasRecord := m.Error != "", m.Answers != ""
+		return isUnknown || hasRecord || isAdmitted
 	}
 	return stored.IsRebuilding || !c.Any(mayHaveSurvived)
 }
 
+// hasResources reports whether the CIB has one of the site's main resources, or its virtual IP.
 func (t *Template) hasResources(c Cluster) bool {
 	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
 	// A site may consist of only a virtual IP. An unnamed VIP could belong to any template, so it counts only together

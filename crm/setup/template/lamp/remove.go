@@ -9,7 +9,8 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file plans --remove. The storage, its mark and the mirror's file stay, so --apply finds the site's data again.
+// This file plans --remove for a web site. The storage stays, and so do its mark (the file that records what is on it)
+// and the mirror's configuration, so that --apply finds the site's data again.
 
 // removedDir receives the servers' files, which their owner may have edited.
 const removedDir = "/var/backups/systole/removed"
@@ -37,7 +38,7 @@ func (v *Values) PlanRemoval(p *template.Planner, _ template.RemovalMode) (r tem
 	return r
 }
 
-// arguments returns the saved answers as words for a shell.
+// arguments returns the saved answers (the site's NAME=VALUE settings) as words for a shell, without the defaults.
 func arguments(saved string, v *Values) (words []string) {
 	answers := form.Read(saved)
 	v.Fencing.KeepDevices(answers)
@@ -51,6 +52,7 @@ func arguments(saved string, v *Values) (words []string) {
 	return words
 }
 
+// shellWord quotes a text only if a shell would misread it.
 func shellWord(text string) string {
 	if !strings.ContainsAny(text, " \t\"'\\$`*?&;|<>()[]{}~#!") {
 		return text

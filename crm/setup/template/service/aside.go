@@ -86,7 +86,8 @@ func (p planner) planOldCopy(s template.Side) {
 // oldCopyRemovalStep returns the step of --remove for a machine's own files. Those of the source are an outdated state
 // of the service's data, so they stay aside. The other machine's never were that data.
 func (p planner) oldCopyRemovalStep(s template.Side, result outcome) template.Step {
-	if s.Node != p.v.From && result == idle {
+	isSource := s.Node == p.v.From
+	if !isSource && result == idle { // idle: the service does not run on this machine after the removal
 		return p.putBackStep(s)
 	}
 	return template.Step{What: "make the mount points writable", Action: datastep.Unprotect{Service: p.serviceOn(s)}}

@@ -9,11 +9,12 @@ import (
 	"systole/crm/setup/template"
 )
 
-// This file checks the variable clients in an update. Only the owner can say who may mount an export, so an update never narrows
-// the list by itself: a client that is switched off today would be locked out.
+// This file checks clients=, the hosts that may mount a service's NFS exports, in an update. Only the owner can say who
+// they are, so an update never narrows the list by itself: a client that is switched off today would be locked out.
 
-// ClientsNote is a comment in the configuration of a service with exports. Releases up to 1.4.0 filled in the whole subnet if
-// clients= was missing, and saved it like a given value. So only a record with this comment proves that the owner has chosen.
+// ClientsNote is a comment in the configuration of a service with exports. Releases up to 1.4.0 filled in the whole
+// subnet if clients= was missing, and saved it like a given value. So only a saved configuration with this comment
+// proves that the owner has chosen.
 func (*Values) ClientsNote() string { return "# The owner has named the clients." }
 
 // mayHaveGuessedClients reports whether a site exports to its own subnet, and an earlier release may have chosen that.
