@@ -22,6 +22,9 @@ const (
 	refusedRecheck = time.Second            // between two questions to a refused node
 )
 
+// unknownProcess stands for the process of a daemon when traffic goes to it. Only what comes from it names its process.
+const unknownProcess = 0
+
 // Ask returns the release that a node runs. It must end when ctx does.
 type Ask func(ctx context.Context, node string) (version string, err error)
 
@@ -49,7 +52,7 @@ const (
 // peer is what the gate knows about another node's daemon.
 type peer struct {
 	state         state
-	process       uint64        // the daemon's process that this is about; 0 until something has come from it
+	process       uint64        // the daemon's process that this is about, or unknownProcess
 	admitAnywayAt time.Time     // when the node passes although it has not answered
 	decided       chan struct{} // closed when the state is no longer beingAsked
 	refusal       error         // why the state is refused
@@ -82,15 +85,16 @@ func (g *Gate) Refusals() map[string]error {
 	return all
 }
 
-// lookUp returns what is known about a node's daemon, and has it asked if it is new. process is 0 for outgoing traffic.
-func (g *Gate) lookUp(node string, process uint64) peer {
+// track returns what is known about a node's daemon, and starts to ask it for its release if it is new.
+// process identifies one run of that daemon, or is unknownProcess.
+func (g *Gate) track(node string, process uint64) peer {
 	if node == "" || node == g.self { // a sender without a name is no member; the receiver deals with it
 		return peer{state: admitted}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.peers[node]
-	isNewProcess := p != nil && process != 0 && process != p.process
+	isNewProcess := p != nil && process != unknownProcess && process != p.process
 	switch {
 	case p == nil && g.Peer(node).Links == nil:
 		// A machine that wants to join cannot be asked yet. Its request names its release.
@@ -107,11 +111,11 @@ func (g *Gate) lookUp(node string, process uint64) peer {
 
 // await waits for the decision about a node's daemon, and returns an error unless it is admitted.
 func (g *Gate) await(ctx context.Context, node string, process uint64) error {
-	p := g.lookUp(node, process)
+	p := g.track(node, process)
 	for p.state == beingAsked {
 		select {
 		case <-p.decided:
-			p = g.lookUp(node, 0)
+			p = g.track(node, unknownProcess)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -119,7 +123,7 @@ func (g *Gate) await(ctx context.Context, node string, process uint64) error {
 	return p.refusal
 }
 
-// askUntilAdmitted asks a node until it is admitted.
+// askUntilAdmitted asks a node for its release again and again, until it is admitted or the gate is closed.
 func (g *Gate) askUntilAdmitted(node string, p *peer) {
 	for {
 		ctx, cancel := context.WithTimeout(g.ctx, answerTimeout)

@@ -12,7 +12,7 @@ import (
 
 // Send implements transport.Fabric. A datagram for a node that is not admitted is lost.
 func (g *Gate) Send(node string, ch transport.Channel, payload []byte) error {
-	if g.lookUp(node, 0).state != admitted {
+	if g.track(node, unknownProcess).state != admitted {
 		return nil
 	}
 	return g.Fabric.Send(node, ch, payload)
@@ -20,7 +20,7 @@ func (g *Gate) Send(node string, ch transport.Channel, payload []byte) error {
 
 // Serve implements transport.Fabric.
 func (g *Gate) Serve(ch transport.Channel, take func([]transport.Datagram)) {
-	isKeptOut := func(d transport.Datagram) bool { return g.lookUp(d.From, d.Sender.Run).state != admitted }
+	isKeptOut := func(d transport.Datagram) bool { return g.track(d.From, d.Sender.Run).state != admitted }
 	g.Fabric.Serve(ch, func(all []transport.Datagram) {
 		if passed := slices.DeleteFunc(all, isKeptOut); len(passed) > 0 {
 			take(passed)
@@ -30,14 +30,14 @@ func (g *Gate) Serve(ch transport.Channel, take func([]transport.Datagram)) {
 
 // Dial implements transport.Fabric. The stream is opened first, so that a node that is off fails as quickly as without the gate.
 func (g *Gate) Dial(ctx context.Context, node string, p transport.Proto) (net.Conn, error) {
-	if known := g.lookUp(node, 0); known.state == refused && known.isAnswering {
+	if known := g.track(node, unknownProcess); known.state == refused && known.isAnswering {
 		return nil, known.refusal
 	}
 	c, err := g.Fabric.Dial(ctx, node, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := g.await(ctx, node, 0); err != nil {
+	if err := g.await(ctx, node, unknownProcess); err != nil {
 		c.Close()
 		return nil, err
 	}

@@ -13,10 +13,11 @@ import (
 
 // Reread reads what the next start would read, and returns the error with which that would fail. The store keeps running.
 func (s *Store) Reread() (err error) {
-	if s.cfg.Dir == "" {
+	if s.cfg.Dir == "" { // the store has no files
 		return nil
 	}
 	path := filepath.Join(s.cfg.Dir, logFile)
+	// bbolt maps its file into memory, so a read error is a fault, which would otherwise end the process.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil { // bbolt has found a damaged page
@@ -32,6 +33,7 @@ func (s *Store) Reread() (err error) {
 	return nil
 }
 
+// rereadKeys reads Raft's term and vote, and the ID. Only damage counts, because a key may never have been written.
 func (s *Store) rereadKeys() error {
 	_, termErr := s.files.stable.GetUint64(keyTerm)
 	_, voteErr := s.files.stable.Get(keyVote)
@@ -57,7 +59,7 @@ func (s *Store) rereadEntries() error {
 	return err
 }
 
-// newestWholeSnapshot returns the index of that snapshot, or 0.
+// newestWholeSnapshot returns the index of the newest snapshot that opens without an error, or 0 if there is none.
 func (s *Store) newestWholeSnapshot() (uint64, error) {
 	all, err := s.files.snaps.List()
 	for _, meta := range all {
