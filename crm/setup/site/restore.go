@@ -114,7 +114,7 @@ func (r *restoration) plan(ctx context.Context, db server, own Account) (databas
 		return nil, err
 	}
 	var others dumpIndex
-	if exists(r.path(incomingDir, othersFile)) {
+	if mayExist(r.path(incomingDir, othersFile)) {
 		if others, err = r.readOthers(ctx, db, own); err != nil {
 			return nil, err
 		}
@@ -260,7 +260,7 @@ func (r *restoration) chooseDirectories(names []string) error {
 	for _, name := range names {
 		entries, err := os.ReadDir(r.path(name) + "/") // with the slash, a named pipe fails instead of blocking
 		isEmptyDirectory := err == nil && len(entries) == 0
-		hasData := exists(r.path(name)) && !isEmptyDirectory
+		hasData := mayExist(r.path(name)) && !isEmptyDirectory
 		if r.Scope.includes(name, hasData) {
 			continue
 		}

@@ -278,3 +278,12 @@ func FuzzChangedAccount(f *testing.F) {
 		}
 	})
 }
+
+func TestARestoreTakesAnUnreadableDirectoryForData(t *testing.T) {
+	r := restoration{Site: Site{Dir: t.TempDir()}}
+	unreadable := strings.Repeat("n", 256) // longer than a name may be, so Lstat fails with another error than "absent"
+	_ = r.chooseDirectories([]string{"absent", unreadable})
+	if want := []string{r.path(unreadable)}; !slices.Equal(r.untouched, want) {
+		t.Errorf("it leaves %v alone, want %v", r.untouched, want)
+	}
+}

@@ -9,7 +9,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -124,6 +126,12 @@ func (s Site) uninterruptible(ctx context.Context) (_ context.Context, finished 
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
+}
+
+// mayExist is also true if the disk gives no answer. It is for decisions in which "absent" would cost data.
+func mayExist(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // maxErrorOutput is how many bytes of a failed program's output an error includes.

@@ -36,7 +36,10 @@ func (s Service) updatePostfix(outdated []string) operation {
 		}
 		return s.withOwnCopy(settings, func(local ownCopy, _ context.Context, _ Host) error {
 			if mustRefuseMail {
-				return errors.Join(writeDurably(editRecord, ""), setEnding(local.beneath, refusesMail))
+				if err := writeDurably(editRecord, ""); err != nil { // without it, the edit would never be undone
+					return err
+				}
+				return setEnding(local.beneath, refusesMail)
 			}
 			if err := setEnding(local.beneath, ""); err != nil {
 				return err
