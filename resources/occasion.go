@@ -19,7 +19,8 @@ func WithOccasion(ctx context.Context, now func() Occasion) context.Context {
 	return context.WithValue(ctx, occasionKey{}, now)
 }
 
-// OccasionOf returns the occasion of a stop at this moment. Any stop may become [Urgent] while it runs.
+// OccasionOf returns the occasion of a stop at this moment. While it runs, a planned stop may become a
+// [Recovery], and any stop [Urgent].
 func OccasionOf(ctx context.Context) Occasion {
 	if now, stated := ctx.Value(occasionKey{}).(func() Occasion); stated {
 		return now()

@@ -32,10 +32,14 @@ func (a *Agent) urgentAfter(ctx context.Context, c config, end time.Time) contex
 
 // drain ends the connections of an address that is about to be removed. The caller calls release after the removal.
 func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release func()) {
-	d := drain.Drain{Addr: c.ip, Log: a.cfg.Log, Urgent: func() bool { return resources.OccasionOf(ctx) == resources.Urgent || !a.leased() }}
+	d := drain.Drain{
+		Addr: c.ip, Log: a.cfg.Log,
+		Urgent:          func() bool { return resources.OccasionOf(ctx) == resources.Urgent || !a.leased() },
+		ServerHasFailed: func() bool { return resources.OccasionOf(ctx) == resources.Recovery },
+	}
 	switch {
 	case c.drainTimeout <= 0, d.Urgent(), c.staysOnLoopback(): // leave the connections alone
-	case resources.OccasionOf(ctx) == resources.Recovery, a.contested(c):
+	case d.ServerHasFailed(), a.contested(c):
 		d.Abort(ctx)
 	default:
 		return d.Finish(ctx, turn)

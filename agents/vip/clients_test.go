@@ -254,6 +254,19 @@ func TestDrainHasAnEnd(t *testing.T) {
 	interrupt(newSite(r, "192.0.2.12", "83"), r.lease.end)
 }
 
+func TestDrainDoesNotWaitForAServerThatHasFailedMeanwhile(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	s := newSite(newRig(t), "192.0.2.10", "80")
+	waiting, idle := s.ask("/slow"), s.wantPage(s.ask("/"))
+	wait := s.stop(time.Hour)
+	s.wantReset(idle) // so the drain has begun
+	s.occasion.Store(int32(resources.Recovery))
+	wait()
+	s.wantReset(waiting)
+}
+
 func TestRecoveryResetsOnlyThoseWhoWait(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return

@@ -207,9 +207,9 @@ func (n *Node) connectExecutor(shared *sharedParts) {
 	cfg.Announce = announcer{n.cfg.Fabric, n.gateway.rpc}.announce
 	// Only a running daemon keeps resources harmless, so each new run must report them again.
 	cfg.Vouches = n.cfg.harmless
-	// Shunned reports whether a failed health check keeps a resource off this node.
-	cfg.Shunned = func(resource string) bool {
-		return catalog.IsShunned(n.cib().Root(), resource, n.record().Attribute)
+	// FailsPlacingCheck reports whether a failed health check keeps a resource off this node.
+	cfg.FailsPlacingCheck = func(resource string) bool {
+		return catalog.FailsPlacingCheck(n.cib().Root(), resource, n.record().Attribute)
 	}
 	cfg.MaxStartTime = func(instance string) time.Duration {
 		return shared.config.maxStartTime(n.cib(), n.name, instance)

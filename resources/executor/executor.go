@@ -59,8 +59,9 @@ type Config struct {
 	// Spared reports whether an instance may keep running without a lease. Its operations are then not interrupted, and
 	// StopUnspared and Kill leave it alone. It must not block. nil spares nothing.
 	Spared func(instance string) bool
-	// Shunned reports whether a check that places a resource does not pass on this node. Its stop is then a recovery. nil means never.
-	Shunned func(resource string) bool
+	// FailsPlacingCheck reports whether a check that places a resource does not pass on this node. Its
+	// stop is then a recovery. Running stops call it often, and concurrently. nil means never.
+	FailsPlacingCheck func(resource string) bool
 	// Lapses counts how often the lease has expired and been renewed. A lapse may explain a failure at that time. nil means never.
 	Lapses func() uint64
 	// MaxStartTime is how long the start of an instance may take while it shows progress. It is asked at each sign of progress, and

@@ -20,17 +20,18 @@ func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
 	if j.run.Action != resources.ActionStop || j.unorderedStop() {
 		return ctx
 	}
-	occasion := resources.Planned
-	isShunned := l.cfg.Shunned != nil && l.cfg.Shunned(j.run.Resource)
-	if isShunned || l.m.recovering(j.began) {
-		occasion = resources.Recovery
-	}
+	resource, followsFailure := j.run.Resource, l.m.recovering(j.began)
 	ctx = resources.WithTransition(ctx, transitionIn(j.order.Key))
 	return resources.WithOccasion(ctx, func() resources.Occasion {
 		if l.givingUp.Load() || !l.leased() {
 			return resources.Urgent
 		}
-		return occasion
+		// This is asked each time, because the DC's order may arrive before this node's copy of the check's result.
+		failsCheck := l.cfg.FailsPlacingCheck != nil && l.cfg.FailsPlacingCheck(resource)
+		if followsFailure || failsCheck {
+			return resources.Recovery
+		}
+		return resources.Planned
 	})
 }
 

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,7 +53,13 @@ func TestOccasionOfAStop(t *testing.T) {
 		w.set(func() { delete(w.up, "web") })
 		stop("after a crash", resources.Recovery)
 		n.order("stop web", "start web")
+		var failsCheck atomic.Bool
+		n.cfg.FailsPlacingCheck = func(resource string) bool { return resource == "vip" && failsCheck.Load() }
 		running := stop("after the repair", resources.Planned)
+		failsCheck.Store(true) // an order can overtake this node's copy of the result that has caused it
+		if resources.OccasionOf(running) != resources.Recovery {
+			t.Error("a stop under way has not learned that a check fails")
+		}
 		go n.StopAll(t.Context(), "test")
 		synctest.Wait()
 		if resources.OccasionOf(running) != resources.Urgent {

@@ -32,7 +32,9 @@ type Drain struct {
 	Addr netip.Addr
 	// Urgent reports whether the address must go now. It is called between all steps, and true ends the drain.
 	Urgent func() bool
-	Log    *slog.Logger
+	// ServerHasFailed reports that requests in progress will not finish. True ends the wait for them. It may be nil.
+	ServerHasFailed func() bool
+	Log             *slog.Logger
 }
 
 // kernel is what a drain needs from Linux; tests replace it. Each method fails on a kernel that lacks its feature.
@@ -137,6 +139,9 @@ func (r *run) wait(ctx context.Context, t Turn) (busy, undecided, idle []connect
 		open := r.poll(ctx, atLeastOneStep(t.End))
 		now := time.Now()
 		busy, undecided, idle = r.classifier.classify(open, now.Sub(began))
+		if r.ServerHasFailed != nil && r.ServerHasFailed() {
+			return busy, undecided, idle
+		}
 		pollTime := now.Sub(r.polledAt)
 		pause := min(max(pollTime, minPollInterval), minStepTime) // leaves the server some processor time
 		// Go on only if there is time for a pause, another poll, and the resets after that.

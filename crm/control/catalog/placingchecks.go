@@ -25,9 +25,9 @@ func PlacingAttributes(root *cib.Element, resource string) (names []string) {
 	return names
 }
 
-// IsShunned reports whether a node does not pass one of the checks that the location rules of a resource test.
+// FailsPlacingCheck reports whether a node does not pass one of the checks that the location rules of a resource test.
 // attribute reads that node's attributes.
-func IsShunned(root *cib.Element, resource string, attribute func(name string) string) bool {
+func FailsPlacingCheck(root *cib.Element, resource string, attribute func(name string) string) bool {
 	failsCheck := func(name string) bool { return resources.Standing(attribute(name)).IsBad() }
 	return slices.ContainsFunc(PlacingAttributes(root, resource), failsCheck)
 }
