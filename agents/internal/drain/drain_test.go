@@ -24,7 +24,7 @@ const ms = time.Millisecond
 
 var address = netip.MustParseAddr("192.0.2.10")
 
-var unhurried = Drain{address, func() bool { return false }, slog.New(slog.DiscardHandler)}
+var unhurried = Drain{Addr: address, Urgent: func() bool { return false }, Log: slog.New(slog.DiscardHandler)}
 
 func TestInUse(t *testing.T) {
 	spoke := func(client, server time.Duration, in, out uint32) connection {
