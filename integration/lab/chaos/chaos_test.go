@@ -10,6 +10,7 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
+	"systole/resources"
 )
 
 // fencing configures the lab's power switch as the fence device of all machines.
@@ -230,6 +231,9 @@ func (s site) allBack(struck, ask *lab.Node) {
 		s.eventually("the mirror is complete", func() bool { return strings.Contains(s.run(ask, "cat /proc/drbd"), "ds:UpToDate/UpToDate") })
 		s.eventually("either side may be promoted", func() bool {
 			return !strings.Contains(s.run(ask, "cibadmin -Q -o constraints"), "drbd-fence-by-handler")
+		})
+		s.eventually("a disk that has crashed is compared with its peer", func() bool {
+			return !strings.Contains(s.run(ask, "cibadmin -Q"), resources.MirrorUnverified.Attribute("site"))
 		})
 		s.must(s.AwaitMembers(ctx, ask, len(s.Nodes)))
 	}

@@ -116,6 +116,7 @@ func (s site) seed() {
 	}
 	each("mkdir -p /data && drbdadm create-md --force site && drbdadm up site")
 	s.eventually("the mirror is connected", func() bool { return s.run(a, "drbdadm cstate site") == "Connected" })
+	s.run(a, "crm cluster mirror protect site a b")
 	s.run(a, "drbdadm -- --clear-bitmap new-current-uuid site && drbdadm primary site\ndisk="+s.device+"\n"+database+"\ndrbdadm secondary site")
 	each("drbdadm down site")
 }

@@ -162,7 +162,11 @@ func newSite(t *testing.T, names ...string) *site {
 		s.bmcs = append(s.bmcs, startBMC(t, m, fmt.Sprint("10.77.0.10", i+1)))
 		must(t, m.write("/etc/hosts", "127.0.0.1 localhost\n10.77.0.11 a\n10.77.0.12 b\n10.77.0.13 c\n"))
 		must(t, m.write("/etc/resolv.conf", ""))
-		must(t, m.write("/var/www/html/index.html", name))
+		// The page names its machine. Behind a link, that does not make the document roots differ.
+		must(t, m.write("/var/lib/page.html", name))
+		must(t, os.MkdirAll(m.root+"/var/www/html", 0o755))
+		must(t, os.RemoveAll(m.root+"/var/www/html/index.html"))
+		must(t, os.Symlink("../../lib/page.html", m.root+"/var/www/html/index.html"))
 		must(t, m.write("/etc/apt/apt.conf.d/offline", `APT::Install-Recommends "false";`))
 		if _, err := os.Stat(m.root + "/usr/sbin/apache2"); err == nil {
 			must(t, exec.Command("systemctl", "--root", m.root, "disable", "apache2", "mariadb", "mariadb.socket").Run())

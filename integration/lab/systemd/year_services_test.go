@@ -46,7 +46,7 @@ type service struct {
 var nginx = &service{
 	process: "nginx", deb: "nginx", typoFile: "/etc/nginx/conf.d/typo.conf", cloned: true, visitEvery: visitEvery,
 	install: `repack nginx
-		printf $HOSTNAME >/var/www/html/index.html
+		printf $HOSTNAME >/var/lib/page.html; ln -sf /var/lib/page.html /var/www/html/index.html
 		mkdir /etc/systemd/system/nginx.service.d
 		printf '[Service]\nExecStartPost=sh -c "echo >>/var/log/starts"\n' >/etc/systemd/system/nginx.service.d/count.conf
 		systemctl daemon-reload
