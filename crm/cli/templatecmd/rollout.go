@@ -243,7 +243,7 @@ func outcome(noun string, changedNodes []string, skipped []template.Skipped) str
 	case changedNodes != nil:
 		return fmt.Sprintf("The %s was changed on %s.", noun, plaintext.And(changedNodes))
 	case skipped != nil:
-		return fmt.Sprintf("Nothing changed, but the %s may not be up to date on all machines.", noun)
+		return fmt.Sprintf("The %s may not be up to date on all machines; nothing changed.", noun)
 	}
 	return fmt.Sprintf("The %s is up to date; nothing changed.", noun)
 }

@@ -38,9 +38,10 @@ group own data app
 location own-home own 1000: a
 commit
 END`
-	secureSite = `mkdir -p /etc/shop; cd /etc/shop; openssl ecparam -name prime256v1 -genkey -out key; openssl req -new -key key -subj /CN=shop.example -out request
+	secureSite = `mkdir -p /etc/shop /var/log/shop; cd /etc/shop; openssl ecparam -name prime256v1 -genkey -out key; openssl req -new -key key -subj /CN=shop.example -out request
 openssl x509 -req -in request -key key -days 90 -out cert; openssl x509 -req -in request -key key -days 0 -out expired
-echo 'server { listen 443 ssl; ssl_certificate /etc/shop/cert; ssl_certificate_key /etc/shop/key; return 200 old; }' >/etc/nginx/conf.d/shop.conf
+echo 'server { listen 443 ssl; ssl_certificate /etc/shop/cert; ssl_certificate_key /etc/shop/key;
+	access_log /var/log/shop/access; return 200 old; }' >/etc/nginx/conf.d/shop.conf
 systemctl reload nginx`
 	closePort = `nft "add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i iifname != lo tcp dport 443 drop"`
 )
@@ -98,8 +99,8 @@ func TestStandbyOfOwnApplication(t *testing.T) {
 func TestAskedAsAClient(t *testing.T) {
 	d, a, b := readyPair(t)
 	d.Run(a, secureSite)
-	d.Refused(a, "crm cluster copy --yes", "the copy was undone", "/etc/shop/cert")
-	d.Run(b, "nginx -t")
+	d.Refused(a, "crm cluster copy --yes", "the copy was undone", "/var/log/shop/access")
+	d.Run(b, "nginx -t; test ! -e /etc/shop/key; mkdir /var/log/shop")
 	d.Run(a, "crm cluster copy --yes /etc/nginx /etc/shop | grep 'Reloaded service on b'")
 	d.Until(b, "curl -sk https://localhost | grep old")
 	d.Run(a, `cp /etc/nginx/nginx.conf /etc/nginx/nginx.conf.orig; echo '# a' >/etc/nginx/conf.d/local.conf

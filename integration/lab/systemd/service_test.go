@@ -77,7 +77,7 @@ func TestServices(t *testing.T) {
 	run(t, b, addAccounts)
 	say(a, "exec 7>>/var/lib/counter/log; ! "+apply, "is writing to /var/lib/counter/log")
 	count("systemctl -q is-enabled counter; " + direct(a))
-	say(b, template+"--apply name=counter", "keeps the data of a", "counter answers at", "port 8080")
+	say(b, template+"--apply name=counter", "keeps the data of a", "10.77.0.24 is up", "port 8080")
 	count(getCount)
 	moveTo(b, "counter")
 	count(getCount)
