@@ -118,7 +118,7 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 	)
 
 	d.Run(b, closePort+"; chmod 0 /var/www/html/index*")
-	d.Refused(a, "crm health --check", "the firewall on b closes port 443", "port 80 on b answers GET / with HTTP status 403")
+	d.Refused(a, "crm health --check", "the firewall on b closes port 443", "port 80 on b fails at http://10.77.0.10/: HTTP status 403")
 	d.Run(a, "crm -w resource move vip b --force")
 	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'may not serve clients'", 55*time.Second)) // sooner than a routine check could
 	d.Refused(a, "crm health --check", "vip may not serve clients on b", "port 443 on b does not answer a", "HTTP status 403")
