@@ -81,7 +81,8 @@ func (s site) cutPower(role string, n *lab.Node) {
 	survivor := scenario.Other(s.Candidates, n)
 	s.m.run(survivor, "dmesg --read-clear | tail -100")
 	s.Play(s.PowerCut(role, n, aim))
-	s.m.run(survivor, "dmesg; dmesg | grep -q 'Connected -> Disconnecting'")
+	// After an earlier crash, the disks may still be being compared.
+	s.m.run(survivor, "dmesg; dmesg | grep -qE '(Connected|Verify[ST]) -> Disconnecting'")
 }
 
 func (m *machines) setPingTimeout(d time.Duration) {
