@@ -120,8 +120,8 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 	d.Run(b, closePort+"; chmod 0 /var/www/html/index*")
 	d.Refused(a, "crm health --check", "the firewall on b closes port 443", "port 80 on b fails at http://10.77.0.10/: HTTP status 403")
 	d.Run(a, "crm -w resource move vip b --force")
-	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'may not serve clients'", 55*time.Second)) // sooner than a routine check could
-	d.Refused(a, "crm health --check", "vip may not serve clients on b", "port 443 on b does not answer a", "HTTP status 403")
+	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'does not answer clients'", 55*time.Second)) // sooner than a routine check could
+	d.Refused(a, "crm health --check", "CRITICAL: vip does not answer clients on b", "HTTP status 403")
 	d.Run(a, "crm resource locate vip | grep 'on: b'; crm -w resource clear vip")
 	d.Until(a, "crm resource locate vip | grep 'on: a' && crm health --check | grep 'after a failover to b'")
 	d.Refused(a, "crm cluster drill --yes", "with vip on b", "port 443 on b does not answer a", "HTTP status 403")
