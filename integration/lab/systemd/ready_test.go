@@ -117,7 +117,7 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 		drive.Moved("/var/www/html", "there is no /var/www/html"),
 	)
 
-	d.Run(b, closePort+"; chmod 0 /var/www/html/index*")
+	d.Run(b, closePort+"; chmod 0 /var/www/html/index.html") // through its link, so the document roots stay equal
 	d.Refused(a, "crm health --check", "the firewall on b closes port 443", "port 80 on b fails at http://10.77.0.10/: HTTP status 403")
 	d.Run(a, "crm -w resource move vip b --force")
 	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'does not answer clients'", 55*time.Second)) // sooner than a routine check could
@@ -126,7 +126,7 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 	d.Until(a, "crm resource locate vip | grep 'on: a' && crm health --check | grep 'after a failover to b'")
 	d.Refused(a, "crm cluster drill --yes", "with vip on b", "port 443 on b does not answer a", "HTTP status 403")
 	d.AtHome(a, vip)
-	d.Run(b, "nft delete table inet f; chmod 644 /var/www/html/index*")
+	d.Run(b, "nft delete table inet f; chmod 644 /var/www/html/index.html")
 	d.Run(a, "crm cluster drill --yes | tee /dev/stderr | grep -c 'a reaches 10.77.0.10 port 80, port 443.*port 443 with TLS, HTTP 200'")
 	d.Until(a, "crm health --check | grep 'and on the drill of'")
 }
