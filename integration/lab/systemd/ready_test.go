@@ -112,7 +112,7 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 	d.Run(b, route)
 	d.Spoil(a, b,
 		drive.Decay{Spoil: edit, Repair: "systemctl reload nginx", Says: "has not read its changed configuration"},
-		drive.Decay{Spoil: "cp /etc/shop/expired /etc/shop/cert", Repair: "crm cluster copy --yes --from a --to b /etc/shop", Says: "/etc/shop/cert is valid only until"},
+		drive.Decay{Spoil: "cp /etc/shop/expired /etc/shop/cert", Repair: "crm cluster copy --yes --from a --to b /etc/shop", Says: "/etc/shop/cert (contents differ"},
 		drive.Decay{Spoil: "ip route delete default", Repair: route, Says: "no default route"},
 		drive.Moved("/var/www/html", "there is no /var/www/html"),
 	)
