@@ -18,7 +18,7 @@ resource r0 {
 	device /dev/drbd0; disk /dev/ubdb; meta-disk internal;
 	disk { fencing resource-and-stonith; }
 	handlers { fence-peer "/run/handler"; after-resync-target "/run/unfence"; }
-	net { connect-int 2; ping-int 60; timeout 15; }
+	net { connect-int 2; ping-int 60; timeout 15; verify-alg crc32c; }
 	on a { address 10.77.0.11:7788; }
 	on b { address 10.77.0.12:7788; }
 }
@@ -91,7 +91,11 @@ func TestTakeover(t *testing.T) {
 	warns(b, 190, "lost its local disk")
 	s.run(b, "drbdadm attach r0")
 	shows(a, "ds:UpToDate/UpToDate")
-	s.does(b, mirror, "monitor", 0, recurring)
+	warns(b, 190, "is being compared with its peer")
+	s.eventually("the disk that was detached is trusted again", func() bool {
+		_, err := s.act(b, mirror, "monitor", recurring)
+		return err == nil
+	})
 
 	const helper = " >/sys/module/drbd/parameters/usermode_helper"
 	s.run(b, "printf /etc/drbd.conf"+helper)
