@@ -124,7 +124,7 @@ func TestServices(t *testing.T) {
 	s.served("the upgrade")
 
 	s.run(s.b, "install -d /srv/archive; echo newer >/srv/archive/letter")
-	s.run(s.a, s.recipe("Change a service")[0]+" --yes") // on the standby
+	s.run(s.a, strings.TrimSpace(s.recipe("Change a service")[0])+" --yes") // on the standby
 	s.served("the update")
 
 	narrow := "crm template service --update --yes name=files"

@@ -199,9 +199,12 @@ func TestStaleComparisonKeepsFailover(t *testing.T) {
 func TestStalePulledCable(t *testing.T) {
 	l := newLedger(t)
 	l.b.PullCable()
+	pulled := time.Now()
 	l.until(l.a, "grep cs:WFConnection /proc/drbd")
 	l.promise(l.a)
-	l.until(l.b, "grep cs:WFConnection /proc/drbd; sleep 3")
+	l.until(l.b, "grep cs:WFConnection /proc/drbd")
+	// b needs one detect-within to miss its peer, and another to miss the tie-breaker. Here, that is longer than DRBD takes.
+	time.Sleep(max(0, time.Until(pulled.Add(2*l.DetectWithin))) + 3*time.Second)
 	l.a.PowerCut()
 	l.b.Reconnect()
 	said := l.run(l.b, "sleep 5; stonith_admin --confirm a 2>&1")
@@ -248,7 +251,8 @@ func TestStaleStranger(t *testing.T) {
 	for _, guess := range []string{"/cram-hmac/d", `s/cram-hmac.*/& shared-secret "guess";/`} {
 		l.run(l.client, "cat >/etc/drbd.d/stranger.res <<'END'\n"+public+"\nEND\n"+
 			"sed -i 's/on b /on c /; "+guess+"' /etc/drbd.d/stranger.res; modprobe drbd; ip address replace "+l.b.Addr.String()+"/24 dev eth0\n"+
-			"drbdadm create-md --force pg; drbdadm up pg; sleep 20; cat /proc/drbd; drbdadm down pg")
+			"drbdadm create-md --force pg; drbdadm up pg; sleep 20; cat /proc/drbd")
+		l.until(l.client, "drbdadm down pg") // DRBD refuses between two attempts to connect
 		l.kept(l.client, "if grep -c "+ledgerSecret+" /dev/ubdb; then exit 1; fi")
 	}
 	l.run(l.a, "stat -c %a /etc/drbd.d/systole-pg.res | grep -x 600; dmesg | grep -i 'auth'")
