@@ -506,6 +506,8 @@ func (c *testCluster) end() {
 			n.kernel.timer.Stop()
 		}
 	}
+	// net/http keeps a connection with an unread request for half a second, and no goroutine may outlive the test.
+	time.Sleep(time.Second)
 }
 
 // holder is the node a resource runs on, and it is not the DC.
