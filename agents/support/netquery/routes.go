@@ -95,6 +95,13 @@ func middleOf(prefix netip.Prefix) netip.Addr {
 	return address(b)
 }
 
+// beside returns the address that differs from ip only in its last bit, and so is in all of its subnets.
+func beside(ip netip.Addr) netip.Addr {
+	b := ip.AsSlice()
+	b[len(b)-1] ^= 1
+	return address(b)
+}
+
 // Direct returns the most specific route to ip that has no gateway, is no default route, and passes accept. In a large table, it
 // considers only the route in use and the kernel's own routes to the subnets of the machine's addresses.
 func (q Routes) Direct(ip netip.Addr, accept func(Route) bool) (best Route, found bool, err error) {
@@ -104,6 +111,10 @@ func (q Routes) Direct(ip netip.Addr, accept func(Route) bool) (best Route, foun
 	}
 	all, err := q.scan(ip, smallTable, fits)
 	if errors.Is(err, errLargeTable) {
+		// The lookup of one of the machine's own addresses ends in the local table, but that of the next one does not.
+		if r, ok := q.lookUp(beside(ip)); ok && q.selects(r) && fits(r) {
+			return r, true, nil
+		}
 		q.Protocol = unix.RTPROT_KERNEL
 		all, err = q.scan(ip, unlimited, fits)
 	}
