@@ -13,6 +13,8 @@ var nodeMutants = []mutant{
 	}},
 	{name: "a stricter policy is only promised", test: provocation + "a_stricter_policy",
 		edits: []edit{{"crm/node/leaseholder/permit.go", "NoPolicy && required == lease.PolicyIgnore", "NoPolicy"}}},
+	{name: "a standby misses a short cut", test: "crm/node.TestPairNoticesACutThatIsShorterThanDetectWithin",
+		edits: []edit{{"crm/node/pairloop/stale.go", "return peerMayRunServices &&", "return false && peerMayRunServices &&"}}},
 	{name: "a voter leaves with its vote", test: provocation + "voters_leave",
 		edits: []edit{{"crm/node/voters.go", "peer.Leaving = record.Online && ", "peer.Leaving = false && "}}},
 	{name: "nodes that fall silent together are fenced at once", test: "crm/node.TestNodesSilentAtOnceAreAskedAgain",

@@ -89,7 +89,7 @@ func (p *Loop) checkThirdHosts(
 	ctx context.Context, attached attachments, tieBreakers, silentBefore []string,
 ) (silentNow []string) {
 	awaitNeighbour := p.startResolving(ctx, attached.neighbours(), p.cfg.Timing.DetectWithin)
-	answer := p.ping(ctx, tieBreakers)
+	answer := p.ping(ctx, tieBreakers, p.cfg.Timing.DetectWithin)
 	local := ""
 	if i := slices.IndexFunc(tieBreakers, p.cfg.Wire.Has); i >= 0 { // Has: the address is on this machine
 		local = tieBreakers[i]

@@ -83,7 +83,7 @@ func (p *Loop) askThirdHosts(ctx context.Context, attached attachments, i int) p
 	tieBreakers := slices.DeleteFunc(slices.Clone(p.tieBreakers), isElsewhere)
 	p.mu.Unlock()
 	if len(tieBreakers) > 0 {
-		return p.ping(ctx, tieBreakers)
+		return p.ping(ctx, tieBreakers, p.cfg.Timing.DetectWithin)
 	}
 	return p.resolve(ctx, pair.Uplinks{nic}.Neighbours(attached.virtualIPs()))
 }

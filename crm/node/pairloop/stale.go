@@ -3,6 +3,9 @@ package pairloop
 import (
 	"context"
 	"time"
+
+	"systole/crm/consensus/wake"
+	"systole/crm/control/pair"
 )
 
 // This file tells the resource agents of a two-node cluster when this machine's copy of the services' data may be
@@ -29,6 +32,40 @@ func (p *Loop) LeftBehind() (from, until time.Time) {
 	// Otherwise only one moment is known: when a probe last found that the silent peer answered for a virtual IP, or
 	// that this machine had no network.
 	return p.peerMayHaveServed, p.peerMayHaveServed
+}
+
+// noteIfPeerMayServe keeps what a survey says about that. The caller holds p.mu.
+func (p *Loop) noteIfPeerMayServe(survey pair.Survey) {
+	if survey.PeerMayServe(p.lastPrecheck()) {
+		p.peerMayHaveServed = time.Now()
+	}
+}
+
+// DRBD gives up on a silent peer after a few seconds, and the primary then writes alone. The surveys that decide on a
+// takeover end only after twice detect-within, so with a long one they could miss that cut. Early surveys close the gap.
+const (
+	earlySurveyAfter = time.Second // when a heartbeat is this late
+	earlySurveyWait  = 2 * time.Second
+	earlySurveyPause = 250 * time.Millisecond
+)
+
+// needsEarlySurveys reports whether the ordinary ones would begin too late.
+func (p *Loop) needsEarlySurveys(state pair.State) bool {
+	peerMayRunServices := state == pair.Together || state.Apart()
+	return peerMayRunServices && p.cfg.Timing.DetectWithin > earlySurveyAfter
+}
+
+// keepSurveyingEarly surveys the network whenever a heartbeat is overdue. No decision of the pair depends on the result.
+func (p *Loop) keepSurveyingEarly(ctx context.Context, peer string) {
+	wait := patience{neighbours: earlySurveyWait, tieBreakers: earlySurveyWait}
+	for wake.Sleep(ctx, earlySurveyPause) {
+		if p.peerSilence() < p.cfg.Timing.Beat+earlySurveyAfter {
+			continue
+		}
+		settings := pair.Configure(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
+		found := p.surveyOnce(ctx, peer, settings, wait, map[string]bool{})
+		p.setUnlessCancelled(ctx, func() { p.noteIfPeerMayServe(found.Survey) })
+	}
 }
 
 // noteRollback records that this machine was restored from a snapshot. The caller holds p.mu.

@@ -24,30 +24,47 @@ import (
 // delay a takeover.
 const firstNeighbourWait = 20 * time.Millisecond
 
+// patience is how long a survey waits for the answers of the third hosts.
+type patience struct{ neighbours, tieBreakers time.Duration }
+
 // keepSurveying repeats the survey, quickly at first: the addresses of a dead daemon fall silent soon after its
 // heartbeats.
 func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	timing := p.cfg.Timing
-	neighbourWait := firstNeighbourWait
+	wait := patience{neighbours: firstNeighbourWait, tieBreakers: timing.DetectWithin}
 	everUsed := map[string]bool{}
 	for pause := timing.Beat / 2; ; pause = min(2*pause, timing.DetectWithin) {
-		p.surveyOnce(ctx, peer, settings, neighbourWait, everUsed)
-		neighbourWait = timing.DetectWithin / 2
+		found := p.surveyOnce(ctx, peer, settings, wait, everUsed)
+		p.setUnlessCancelled(ctx, func() {
+			// The answers that the survey has ignored must not keep the agent from starting the address either.
+			p.cfg.Wire.SetProxies(found.ignoredMACs)
+			p.survey = found.Survey
+			p.noteIfPeerMayServe(found.Survey)
+			p.beacons = found.attached.beaconConfig(p.cfg.Name, peer)
+		})
+		wait.neighbours = timing.DetectWithin / 2
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
 	}
 }
 
-// surveyOnce makes one survey, and passes it to the loop. It adds to everUsed the virtual IPs that either machine runs;
-// that set lasts for as long as the peer is silent.
+// surveyResult is a survey, with what else was learned while it was made.
+type surveyResult struct {
+	pair.Survey
+	ignoredMACs map[string][]string // by virtual IP: who answers for it only on another host's behalf
+	attached    attachments         // as they were at the end
+}
+
+// surveyOnce makes one survey. It adds to everUsed the virtual IPs that either machine runs; that set lasts for as long
+// as the peer is silent.
 func (p *Loop) surveyOnce(
-	ctx context.Context, peer string, settings pair.Settings, neighbourWait time.Duration, everUsed map[string]bool,
-) {
+	ctx context.Context, peer string, settings pair.Settings, wait patience, everUsed map[string]bool,
+) surveyResult {
 	// The own network comes first, because without one, silence for a virtual IP means nothing.
 	attachedBefore := p.findAttachments(p.addresses(peer), settings.TieBreakers)
-	awaitNeighbour := p.startResolving(ctx, attachedBefore.neighbours(), neighbourWait)
-	tieBreaker := p.ping(ctx, settings.TieBreakers)
+	awaitNeighbour := p.startResolving(ctx, attachedBefore.neighbours(), wait.neighbours)
+	tieBreaker := p.ping(ctx, settings.TieBreakers, wait.tieBreakers)
 
 	addresses := p.addresses(peer) // again, because the pings may have taken a while
 	// segment has the MAC addresses of the peer, and of the routers that answer for other hosts.
@@ -75,16 +92,7 @@ func (p *Loop) surveyOnce(
 		// Giving those addresses up helps only if the peer could start them.
 		survey.Movable = p.movableAddresses(addresses, pair.Taker{Name: peer, Reach: settings.Takeover})
 	}
-
-	p.setUnlessCancelled(ctx, func() {
-		// The answers that the survey has ignored must not keep the agent from starting the address either.
-		p.cfg.Wire.SetProxies(segment.IgnoredMACs(probes, settings.Takeover))
-		p.survey = survey
-		if survey.PeerMayServe(p.lastPrecheck()) { // then the data here may be stale; see stale.go
-			p.peerMayHaveServed = time.Now()
-		}
-		p.beacons = attachedAfter.beaconConfig(p.cfg.Name, peer)
-	})
+	return surveyResult{survey, segment.IgnoredMACs(probes, settings.Takeover), attachedAfter}
 }
 
 // maxParallelProbes is how many addresses are asked for at the same time.
@@ -119,7 +127,7 @@ func (p *Loop) probeAddress(ctx context.Context, a address, segment pair.Segment
 	if segment.NeedsPing(probe, takeover) && !p.cfg.Wire.Has(probe.IP) {
 		ctx, cancel := context.WithTimeout(ctx, addressPingWait)
 		defer cancel()
-		probe.AnswersPing = p.ping(ctx, []string{probe.IP}) == pair.Answered
+		probe.AnswersPing = p.ping(ctx, []string{probe.IP}, p.cfg.Timing.DetectWithin) == pair.Answered
 	}
 	return probe
 }

@@ -184,12 +184,11 @@ func (p *Loop) startResolving(
 // pingRounds is how often each host is pinged before it counts as silent.
 const pingRounds = 3
 
-// ping returns as soon as one of the hosts answers, and after detect-within at the latest.
-func (p *Loop) ping(ctx context.Context, hosts []string) pair.Answer {
+// ping returns as soon as one of the hosts answers, and after the timeout at the latest.
+func (p *Loop) ping(ctx context.Context, hosts []string, timeout time.Duration) pair.Answer {
 	if len(hosts) == 0 {
 		return pair.Unasked
 	}
-	timeout := p.cfg.Timing.DetectWithin
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var answered atomic.Bool

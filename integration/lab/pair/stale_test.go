@@ -199,12 +199,9 @@ func TestStaleComparisonKeepsFailover(t *testing.T) {
 func TestStalePulledCable(t *testing.T) {
 	l := newLedger(t)
 	l.b.PullCable()
-	pulled := time.Now()
 	l.until(l.a, "grep cs:WFConnection /proc/drbd")
 	l.promise(l.a)
-	l.until(l.b, "grep cs:WFConnection /proc/drbd")
-	// b needs one detect-within to miss its peer, and another to miss the tie-breaker. Here, that is longer than DRBD takes.
-	time.Sleep(max(0, time.Until(pulled.Add(2*l.DetectWithin))) + 3*time.Second)
+	l.until(l.b, "grep cs:WFConnection /proc/drbd; sleep 3")
 	l.a.PowerCut()
 	l.b.Reconnect()
 	said := l.run(l.b, "sleep 5; stonith_admin --confirm a 2>&1")
