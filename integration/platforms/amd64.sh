@@ -26,7 +26,7 @@ grep -x softdog /etc/modules-load.d/softdog.conf
 grep -x i6300esb /etc/modules-load.d/i6300esb.conf
 ok "the template's script lists drivers that were loaded by hand"
 
-# The second node saves a second emulation: it shares this machine's files, and stays in standby.
+# The second node saves a second emulation: it shares this machine's files except /etc, and stays in standby.
 ip netns add b
 ip link add eth0 up type veth peer eth0 netns b
 ip address add 10.77.0.11/24 dev eth0
@@ -34,6 +34,8 @@ eventually 'crm cluster token | grep -o "systole1-\S*" >/token'
 printf 'cluster-dir = /var/lib/b\ndetect-within = 10s\nrealtime = no\n' >/b.conf
 SYSTOLE_CONF=/b.conf ip netns exec b unshare --pid --fork --mount-proc sh -ec '
 	mount -t tmpfs run /run
+	cp -a /etc /run/etc
+	mount --bind /run/etc /etc
 	ip link set lo up
 	ip link set eth0 up
 	ip address add 10.77.0.12/24 dev eth0
