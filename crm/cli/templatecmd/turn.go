@@ -19,7 +19,11 @@ import (
 //   - A command takes its own machine's lock first, and then inspects the others. Of two, at least one sees the other.
 //   - If they see each other, the one whose machine is later in the alphabet releases its lock, and waits.
 
-const turnPollInterval = 500 * time.Millisecond
+// The pause between two looks at a busy machine doubles from the first of these to the second.
+const (
+	firstTurnPause   = 500 * time.Millisecond
+	longestTurnPause = 4 * time.Second
+)
 
 // awaitTurn waits until no other command or job works on any machine, and returns this machine's lock, which keeps them
 // out until it is closed. It leaves s with an inspection that shows all that the earlier ones have done.
@@ -54,8 +58,20 @@ func (s *session) awaitTurn(ctx context.Context, q inspect.Questions) (lock io.C
 			return nil, err
 		}
 		if anyIsBusy {
-			s.noteWaiting(s.Machines[busy].Node)
-			wake.Sleep(ctx, turnPollInterval) // the next inspection fails if ctx has ended
+			s.waitFor(ctx, s.Machines[busy].Node) // the next inspection fails if ctx has ended
+		}
+	}
+}
+
+// waitFor returns when a node is no longer the first that is busy, or cannot be inspected. It asks no questions, since
+// full inspections would slow down the work that it waits for.
+func (s *session) waitFor(ctx context.Context, node string) {
+	s.noteWaiting(node)
+	for pause := firstTurnPause; wake.Sleep(ctx, pause); pause = min(2*pause, longestTurnPause) {
+		machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{})
+		busy := slices.IndexFunc(machines, s.isBusy)
+		if err != nil || busy < 0 || machines[busy].Node != node {
+			return
 		}
 	}
 }
