@@ -62,15 +62,13 @@ const atOnce time.Duration = 0
 // publish brings this node's attributes in line with its [record]. An empty value removes an attribute.
 func (m mirror) publish(ctx context.Context, s State) {
 	r := m.record
-	untrusted, apartSince, apartDelay := "", "", atOnce
+	untrusted, apartSince, apartDelay := "", m.apartFact(s), atOnce
 	if r.Trust != trusted {
 		untrusted = "true"
 	}
 	if s.Promoted() {
 		// A change right after a promotion would make the cluster plan again, and delay the failover.
 		apartDelay = scoreDelay
-	} else if s.intact() && !s.seesUpToDatePeer() { // a standby with a complete copy, and no peer to update it
-		apartSince = timeText(r.ApartSince)
 	}
 	m.setFact(ctx, resources.MirrorUnverified, untrusted, atOnce)
 	m.setFact(ctx, resources.MirrorApart, apartSince, apartDelay)
@@ -78,6 +76,22 @@ func (m mirror) publish(ctx context.Context, s State) {
 	if apartSince == "" { // an accepted loss no longer applies
 		m.setFact(ctx, resources.MirrorLossAccepted, "", apartDelay)
 	}
+}
+
+// apartFact returns the value of [resources.MirrorApart]. Only a standby has one, if its copy is complete and no peer
+// can update it.
+func (m mirror) apartFact(s State) string {
+	if s.Promoted() || !s.intact() || s.seesUpToDatePeer() {
+		return ""
+	}
+	return timeText(m.record.ApartSince)
+}
+
+// hasUnpublishedBreak reports whether the cluster has yet to learn that the disks are apart. It may have had no DC when
+// the mirror broke.
+func (m mirror) hasUnpublishedBreak(s State) bool {
+	apartSince := m.apartFact(s)
+	return apartSince != "" && apartSince != m.ownAttribute(resources.MirrorApart.Attribute(m.name))
 }
 
 // setFact sets an attribute unless it has the value already. After an error, the next monitor tries again.

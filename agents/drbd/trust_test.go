@@ -270,6 +270,22 @@ func TestLateEvidenceStopsThePromotion(t *testing.T) {
 	f.expectCall("outdate r0")
 }
 
+// With a long detect-within, the mirror breaks while the cluster has no DC that could note it. The confirmation needs it.
+func TestLostNoteOfTheBreakIsRepeated(t *testing.T) {
+	f := newStandby(t)
+	f.write("state", strings.Replace(lost, " disk:UpToDate", " disk:Outdated", 1))
+	f.does("monitor", resources.Degraded)
+	delete(f.attributes["a"], "drbd-r0-apart")
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if !f.agent.Watch(ctx, resources.Op{Resource: "disk", Node: "a", Params: map[string]string{"drbd_resource": "r0"}}) {
+		t.Error("no monitor is triggered")
+	}
+	if f.does("monitor", resources.Degraded); f.attributes["a"]["drbd-r0-apart"] == "" {
+		t.Errorf("attributes: %v", f.attributes["a"])
+	}
+}
+
 func TestAcceptedLoss(t *testing.T) {
 	f := newStandby(t)
 	lastSeen := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)

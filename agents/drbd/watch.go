@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -57,6 +58,8 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	switch {
 	case m.cfg.NodeDown != nil && s.writesToPeer():
 		awaitCluster = m.awaitDeadPeer
+	case m.hasUnpublishedBreak(s): // a monitor tries again, since a confirmation must say what it would lose
+		awaitCluster = func(ctx context.Context) bool { return retry.Sleep(ctx, clusterTimeout) }
 	case m.mayBeLeftBehind(s):
 		awaitCluster = func(ctx context.Context) bool { return m.awaitLeftBehind(ctx, s) }
 	default:
