@@ -32,7 +32,8 @@ ip link add eth0 up type veth peer eth0 netns b
 ip address add 10.77.0.11/24 dev eth0
 eventually 'crm cluster token | grep -o "systole1-\S*" >/token'
 printf 'cluster-dir = /var/lib/b\ndetect-within = 10s\nrealtime = no\n' >/b.conf
-SYSTOLE_CONF=/b.conf ip netns exec b unshare --pid --fork --mount-proc sh -ec '
+SYSTOLE_CONF=/b.conf ip netns exec b unshare --uts --pid --fork --mount-proc sh -ec '
+	echo b >/proc/sys/kernel/hostname # an NFS 4 server tells its clients apart by their names
 	mount -t tmpfs run /run
 	cp -a /etc /run/etc
 	mount --bind /run/etc /etc
