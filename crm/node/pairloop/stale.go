@@ -34,7 +34,7 @@ func (p *Loop) LeftBehind() (from, until time.Time) {
 	return p.peerMayHaveServed, p.peerMayHaveServed
 }
 
-// noteIfPeerMayServe keeps what a survey says about that. The caller holds p.mu.
+// noteIfPeerMayServe records the time if a survey finds that the peer may be serving. The caller holds p.mu.
 func (p *Loop) noteIfPeerMayServe(survey pair.Survey) {
 	if survey.PeerMayServe(p.lastPrecheck()) {
 		p.peerMayHaveServed = time.Now()
@@ -57,13 +57,16 @@ func (p *Loop) needsEarlySurveys(state pair.State) bool {
 
 // keepSurveyingEarly surveys the network whenever a heartbeat is overdue. No decision of the pair depends on the result.
 func (p *Loop) keepSurveyingEarly(ctx context.Context, peer string) {
-	wait := patience{neighbours: earlySurveyWait, tieBreakers: earlySurveyWait}
+	timeouts := surveyTimeouts{neighbours: earlySurveyWait, tieBreakers: earlySurveyWait}
 	for wake.Sleep(ctx, earlySurveyPause) {
-		if p.peerSilence() < p.cfg.Timing.Beat+earlySurveyAfter {
+		heartbeatIsOverdue := p.peerSilence() >= p.cfg.Timing.Beat+earlySurveyAfter
+		if !heartbeatIsOverdue {
 			continue
 		}
-		settings := pair.Configure(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
-		found := p.surveyOnce(ctx, peer, settings, wait, map[string]bool{})
+		// Unlike the ordinary survey, this job outlasts changes of the options.
+		newest := p.Known(p.cfg.Store.Snapshot()).CIB
+		settings := pair.Configure(newest.Root(), time.Now())
+		found := p.surveyOnce(ctx, peer, settings, timeouts, map[string]bool{})
 		p.setUnlessCancelled(ctx, func() { p.noteIfPeerMayServe(found.Survey) })
 	}
 }

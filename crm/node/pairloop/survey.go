@@ -24,17 +24,17 @@ import (
 // delay a takeover.
 const firstNeighbourWait = 20 * time.Millisecond
 
-// patience is how long a survey waits for the answers of the third hosts.
-type patience struct{ neighbours, tieBreakers time.Duration }
+// surveyTimeouts says how long a survey waits for the answers of the third hosts.
+type surveyTimeouts struct{ neighbours, tieBreakers time.Duration }
 
 // keepSurveying repeats the survey, quickly at first: the addresses of a dead daemon fall silent soon after its
 // heartbeats.
 func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	timing := p.cfg.Timing
-	wait := patience{neighbours: firstNeighbourWait, tieBreakers: timing.DetectWithin}
+	timeouts := surveyTimeouts{neighbours: firstNeighbourWait, tieBreakers: timing.DetectWithin}
 	everUsed := map[string]bool{}
 	for pause := timing.Beat / 2; ; pause = min(2*pause, timing.DetectWithin) {
-		found := p.surveyOnce(ctx, peer, settings, wait, everUsed)
+		found := p.surveyOnce(ctx, peer, settings, timeouts, everUsed)
 		p.setUnlessCancelled(ctx, func() {
 			// The answers that the survey has ignored must not keep the agent from starting the address either.
 			p.cfg.Wire.SetProxies(found.ignoredMACs)
@@ -42,7 +42,7 @@ func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Set
 			p.noteIfPeerMayServe(found.Survey)
 			p.beacons = found.attached.beaconConfig(p.cfg.Name, peer)
 		})
-		wait.neighbours = timing.DetectWithin / 2
+		timeouts.neighbours = timing.DetectWithin / 2
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
@@ -59,12 +59,12 @@ type surveyResult struct {
 // surveyOnce makes one survey. It adds to everUsed the virtual IPs that either machine runs; that set lasts for as long
 // as the peer is silent.
 func (p *Loop) surveyOnce(
-	ctx context.Context, peer string, settings pair.Settings, wait patience, everUsed map[string]bool,
+	ctx context.Context, peer string, settings pair.Settings, timeouts surveyTimeouts, everUsed map[string]bool,
 ) surveyResult {
 	// The own network comes first, because without one, silence for a virtual IP means nothing.
 	attachedBefore := p.findAttachments(p.addresses(peer), settings.TieBreakers)
-	awaitNeighbour := p.startResolving(ctx, attachedBefore.neighbours(), wait.neighbours)
-	tieBreaker := p.ping(ctx, settings.TieBreakers, wait.tieBreakers)
+	awaitNeighbour := p.startResolving(ctx, attachedBefore.neighbours(), timeouts.neighbours)
+	tieBreaker := p.ping(ctx, settings.TieBreakers, timeouts.tieBreakers)
 
 	addresses := p.addresses(peer) // again, because the pings may have taken a while
 	// segment has the MAC addresses of the peer, and of the routers that answer for other hosts.
