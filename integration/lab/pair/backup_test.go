@@ -94,11 +94,9 @@ func (m *machines) newWordPressPair(prepare string) {
 		m.blankDisk(n, 520)
 	}
 	m.boot("rm /usr/sbin/nginx" + offline + prepare)
-	answers := " address=" + address.String() + " archive=" + m.archive()
-	for _, c := range m.form() {
-		m.run(m.node(c.On), c.Command+" --yes"+answers)
-		answers = ""
-	}
+	template := m.form()[0].Command + " --yes"
+	m.run(m.a, template+" address="+address.String()+" archive="+m.archive())
+	m.run(m.b, template) // 1.4.0 prepares only the machine on which it is typed
 	m.mirrorInSync()
 }
 

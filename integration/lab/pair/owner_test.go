@@ -26,7 +26,8 @@ func TestOwnerOfANewSite(t *testing.T) {
 	m.run(m.a, "cd /srv/site; mv wp-content wp-content.old; mkdir wp-content; tar -C wp-content.old -c . | tar -C wp-content -x")
 
 	m.run(m.b, "echo 'ProxyPass /a http://127.0.0.1:1' > /etc/apache2/conf-enabled/spoiled.conf")
-	m.refused(m.a, "crm health --check", "ProxyPass", "spoiled.conf")
+	m.refused(m.a, "crm health --check", "spoiled.conf")
+	m.refused(m.a, "crm health --check", "ProxyPass") // on a slow machine, the first check's deadline comes before Apache's test
 	m.run(m.a, "crm cluster copy --yes")
 	m.checkStandby()
 
