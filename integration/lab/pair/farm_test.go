@@ -34,11 +34,11 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	m.boot("rm /usr/sbin/nginx; [ $(hostname) = c ] || cp /outside" + old + "/* /usr/sbin/" + offline + sparing)
 	m.protectFarm(nil)
 	pair := []*lab.Node{m.a, m.b}
-	template := m.form()
+	template := m.form()[0].Command + " --yes host=" + hostName + " address=" + address.String()
 	m.addFenceDevice()
 	ca := m.startAuthority()
-	for _, c := range template {
-		m.run(m.node(c.On), c.Command+" --yes host="+hostName+" address="+address.String())
+	for _, n := range pair { // 1.1.0 prepares only the machine on which it is typed
+		m.run(n, template)
 	}
 	m.healthyOn(m.a)
 	m.follow(m.recipe("Turn on HTTPS", 0))
