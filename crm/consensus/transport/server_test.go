@@ -77,6 +77,7 @@ func TestConnectionsEnd(t *testing.T) {
 						t.Errorf("open for a day, want %v", c.ends)
 					}
 				}
+				synctest.Wait() // if the connection stays open, nothing else orders the handler's write before this read
 				if c.sent == whole && asked != nil {
 					t.Errorf("a whole request: %v", asked)
 				}
