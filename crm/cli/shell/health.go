@@ -98,7 +98,7 @@ func (c *Call) awaitVerdict(ctx context.Context, mayWait bool) (verdict.Verdict,
 // answerOf adds to a verdict what was not checked.
 func answerOf(v verdict.Verdict, reports []standby.Report) healthAnswer {
 	a := healthAnswer{Verdict: v}
-	unchecked := slices.Concat(standby.Gaps(reports), standby.With(reports, readiness.NotChecked))
+	unchecked := standby.Unchecked(reports)
 	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}

@@ -81,6 +81,14 @@ func TestOneReasonIsOneLine(t *testing.T) {
 	}
 }
 
+func TestOldResultIsListedAndCounts(t *testing.T) {
+	passed := []readiness.Finding{{Key: readiness.Key{Resource: "web"}, Node: "b", Verdict: readiness.Passed}}
+	got := judgeHealth(nil, forecast.Forecast{}, []standby.Report{{Node: "b", Findings: passed, Old: passed}})
+	if got.State != verdict.OK || len(got.NotChecked) != 1 || !strings.HasPrefix(got.unchecked[0], "web on b: its check has not finished") {
+		t.Errorf("got %s with %q", got.State, got.unchecked)
+	}
+}
+
 func TestTableOnNarrowTerminal(t *testing.T) {
 	a := healthAnswer{Verdict: verdict.Verdict{
 		Problems: []problem.Problem{{Kind: problem.Down, Severity: problem.Critical, Services: []string{"www"}}},

@@ -43,6 +43,7 @@ type entry struct {
 	running       int // attempts that have not ended
 	// lastDuration is how long the last attempt with a result took, not counting the agent's validate-all.
 	lastDuration time.Duration
+	wasSlow      bool      // the last attempt as a whole took longer than quickWithin
 	watchdog     *watchdog // of the last attempt
 }
 
@@ -115,6 +116,25 @@ func (t *resultTable) get(id checkID) (e entry) {
 func (e entry) isOutage() bool { return e.confirmed && e.fault.Severity == problem.Critical }
 
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
+
+// pace is how the last attempt of a check went. A round runs the checks in this order.
+type pace uint8
+
+const (
+	quick pace = iota
+	slow
+	hanging
+)
+
+func (e entry) pace() pace {
+	switch {
+	case e.hangs():
+		return hanging
+	case e.wasSlow:
+		return slow
+	}
+	return quick
+}
 
 // isMuchSlowerThanUsual reports whether a check is running for much longer than last time. A validation has its own timeout instead.
 func (e entry) isMuchSlowerThanUsual() bool {

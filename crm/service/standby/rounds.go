@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -10,7 +11,6 @@ import (
 	"systole/crm/config/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/readiness"
-	"systole/crm/view/lists"
 )
 
 // This file schedules the rounds of checks. A check that hangs is abandoned, so that the round goes on.
@@ -32,6 +32,8 @@ const (
 	minReadTimeout = 5 * time.Second
 	// stallsAfter is the least time for which a check must be running before its previous result is considered stale.
 	stallsAfter = time.Second
+	// A check that has taken longer than quickWithin runs after the others next time.
+	quickWithin = time.Second
 )
 
 // trigger is the reason for a round. It decides which checks are due.
@@ -170,7 +172,7 @@ func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 	return in
 }
 
-// assignTasks enters this round's checks in the result table and returns them, with those that hung before at the end.
+// assignTasks enters this round's checks in the result table and returns them, the quick ones first.
 func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
@@ -178,9 +180,10 @@ func (c *Checker) assignTasks(in *inspector) []readiness.Task {
 		titles[checkID{Key: task.Key}] = services.Title(task.Resource)
 	}
 	c.assign(standbyChecks, titles)
-	hangs := func(task readiness.Task) bool { return c.results.get(checkID{Key: task.Key}).hangs() }
-	last := lists.Filter(tasks, hangs)
-	return append(slices.DeleteFunc(tasks, hangs), last...)
+	// A check that waits behind a slow one would miss the deadline of "crm health --check".
+	paceOf := func(task readiness.Task) pace { return c.results.get(checkID{Key: task.Key}).pace() }
+	slices.SortStableFunc(tasks, func(a, b readiness.Task) int { return cmp.Compare(paceOf(a), paceOf(b)) })
+	return tasks
 }
 
 // attempt runs one check in a goroutine, because a context cannot end a call that hangs in a file system. It returns
@@ -203,6 +206,7 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, task readiness.Tas
 		c.results.mu.Lock()
 		defer c.results.mu.Unlock()
 		e.running--
+		e.wasSlow = time.Since(began) > quickWithin
 		if ctx.Err() == nil {
 			e.record(f, why)
 		}

@@ -74,6 +74,8 @@ func obeyingDeadline(next http.Handler) http.Handler {
 type Report struct {
 	Node     string
 	Findings []readiness.Finding
+	// Old repeats the good findings that date from before the request, because their checks did not finish in time.
+	Old []readiness.Finding `json:",omitempty"`
 	// At is the time on the node's clock.
 	At time.Time `json:",omitzero"`
 	// Problems are all that the node's checks have open now.
@@ -101,6 +103,17 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 		all = append(all, r.Findings...)
 	}
 	return slices.DeleteFunc(all, func(f readiness.Finding) bool { return !slices.Contains(verdicts, f.Verdict) })
+}
+
+// Unchecked returns all that the reports have not checked afresh, each with the reason as its detail.
+func Unchecked(reports []Report) []readiness.Finding {
+	all := slices.Concat(Gaps(reports), With(reports, readiness.NotChecked))
+	for _, r := range reports {
+		for _, f := range r.Old {
+			all = append(all, f.With(readiness.NotChecked, "its check has not finished in time, so the last result counts"))
+		}
+	}
+	return all
 }
 
 // Mount adds the routes that other nodes ask.
@@ -153,6 +166,8 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
 		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).isMuchSlowerThanUsual() {
 			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")
+		} else if isGood && f.At.Before(began) {
+			r.Old = append(r.Old, f)
 		}
 	}
 	r.Problems = append(r.Problems, c.cfg.FullRunDir()...)

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +16,7 @@ import (
 
 	"systole/crm/api/problem"
 	"systole/crm/config/cib"
+	"systole/crm/consensus/wake"
 	"systole/crm/readiness"
 	"systole/crm/service/rpc/rpctest"
 	"systole/resources"
@@ -35,6 +38,8 @@ type machine struct {
 	code, validations atomic.Int32
 	hangs, stubborn   atomic.Bool
 	hangsOnA          atomic.Bool
+	webIsSlow         atomic.Bool
+	doc               atomic.Pointer[cib.CIB]
 	codeOnA           atomic.Int32
 	running           atomic.Int32
 	// mount is set while a validation would hang in a file system, where no context ends it.
@@ -67,6 +72,9 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 	if m.hangs.Load() {
 		<-ctx.Done()
 	}
+	if m.webIsSlow.Load() && op.Resource == "web" {
+		wake.Sleep(ctx, slowValidation)
+	}
 	if m.stubborn.Load() {
 		time.Sleep(500 * time.Millisecond)
 	}
@@ -92,7 +100,8 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	}
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
-		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, HasLease: func() bool { return true }, Gate: &Gate{},
+		m.doc.Store(doc)
+		m.Checker = New(Config{Node: "b", CIB: m.doc.Load, HasLease: func() bool { return true }, Gate: &Gate{},
 			Changed: func() <-chan struct{} { return nil },
 			CatchUp: func(context.Context) {},
 			Peers:   &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
@@ -212,6 +221,55 @@ func TestSlowValidationCountsWithItsLastResult(t *testing.T) {
 		defer cancel()
 		if reports := m.Everywhere(ctx); len(With(reports, readiness.Passed)) != 1 || len(Gaps(reports)) != 0 {
 			t.Errorf("got %+v, want the last result", reports)
+		}
+	})
+}
+
+// slowValidation is long enough to outlast "crm health --check", and within the timeout of validate-all.
+const slowValidation = 15 * time.Second
+
+// addSecondResource adds "mail", which comes after web in the configuration and runs on a too.
+func (m *machine) addSecondResource() {
+	doubled := regexp.MustCompile(`(?s)<primitive .*?/>|<lrm_resource .*?</lrm_resource>`).ReplaceAllStringFunc(webRunsOnA, func(web string) string {
+		return web + strings.ReplaceAll(web, `id="web`, `id="mail`)
+	})
+	doc, err := cib.ParseCIB([]byte(doubled))
+	if err != nil {
+		m.t.Error(err)
+	}
+	m.doc.Store(doc)
+}
+
+// checkInTime is "crm health --check" with its deadline.
+func (m *machine) checkInTime() Report {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 7*time.Second)
+	defer cancel()
+	return m.Everywhere(ctx)[0]
+}
+
+func TestSlowValidationHidesNoOtherFault(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.addSecondResource()
+		m.webIsSlow.Store(true)
+		m.check()
+		time.Sleep(time.Minute) // the first routine round ends
+		m.code.Store(int32(resources.ErrInstalled))
+		if got := m.checkInTime().Problems; len(got) != 1 || got[0].Subject != "mail" {
+			t.Errorf("got %+v, want the fault of mail", got)
+		}
+	})
+}
+
+func TestOldResultIsNamed(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.addSecondResource()
+		m.webIsSlow.Store(true)
+		if old := m.check()[0].Old; old != nil {
+			t.Errorf("a round that has ended has the old results %v", old)
+		}
+		time.Sleep(time.Minute) // the first routine round ends
+		if old := m.checkInTime().Old; len(old) != 1 || old[0].Resource != "web" {
+			t.Errorf("got the old results %v, want that of web", old)
 		}
 	})
 }
