@@ -298,8 +298,7 @@ func (s Site) dumpWith(ctx context.Context, path string, databases []string, opt
 // serverDumpOptions returns the options that only one of the dump programs has.
 func (s Site) serverDumpOptions(ctx context.Context, db server, databases []string) ([]string, error) {
 	if s.MySQL {
-		// To read the GTIDs, mysqldump would lock all tables, and visitors would wait behind the slowest running query.
-		return []string{"--set-gtid-purged=OFF"}, nil
+		return mysqlDumpOptions(ctx, db, databases)
 	}
 	const (
 		versioned = selectTables + " AND table_type = 'SYSTEM VERSIONED'"
@@ -327,6 +326,19 @@ func (s Site) serverDumpOptions(ctx context.Context, db server, databases []stri
 		return nil, nil
 	}
 	return []string{option}, nil
+}
+
+func mysqlDumpOptions(ctx context.Context, db server, databases []string) ([]string, error) {
+	// To read the GTIDs, mysqldump would lock all tables, and visitors would wait behind the slowest running query.
+	const withoutGTIDs = "--set-gtid-purged=OFF"
+	for _, database := range databases {
+		routines, err := db.column(ctx, "SELECT routine_name FROM information_schema.routines WHERE routine_schema = ?", database)
+		if err != nil || routines != nil {
+			return []string{withoutGTIDs}, err
+		}
+	}
+	// mysqldump 8.4 fails when it looks for the routines of a database with a quote, a backslash or a newline in its name.
+	return []string{withoutGTIDs, "--skip-routines"}, nil
 }
 
 // staleView has the server's error numbers for a view whose table, column, function or definer no longer exists.

@@ -70,6 +70,19 @@ func TestADumpIsLoadedUnchanged(t *testing.T) {
 	})
 }
 
+func TestRoutinesComeBack(t *testing.T) {
+	onEachServer(t, func(w *world) {
+		ctx, archive := w.Context(), w.TempDir()+"/backup"
+		w.sql("CREATE FUNCTION `my-blog`.answer() RETURNS INT DETERMINISTIC RETURN 42;" +
+			"CREATE DATABASE empty_shop; CREATE DATABASE shop; CREATE FUNCTION shop.price() RETURNS INT DETERMINISTIC RETURN 7")
+		w.must(w.Backup(ctx, archive))
+		w.sql("DROP DATABASE shop; DROP DATABASE `my-blog`")
+		w.must(w.Restore(ctx, archive))
+		w.wantRows("SELECT `my-blog`.answer()", "42")
+		w.wantRows("SELECT shop.price()", "7")
+	})
+}
+
 func TestAForeignKeyFromAnotherDatabaseDoesNotStopARestore(t *testing.T) {
 	onEachServer(t, func(w *world) {
 		ctx, archive := w.Context(), w.TempDir()+"/backup"
