@@ -202,7 +202,7 @@ suite-agents:
 suite-integration: build
 	@$(call suite,$(filter-out $(CLUSTERS),$(filter ./integration/% $(TREE),$(TESTED))),$(if $(SYSTOLE_LONG),-p 1))
 
-long: ## make suites with the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld)
+long: ## make suites with the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld and mysqldump)
 	@SYSTOLE_LONG=1 $(EACH) $(if $(PKG),test,suites)
 
 race: ## the product's tests under the race detector (PKG=./crm/node for one package; needs a C compiler)
