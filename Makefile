@@ -215,6 +215,7 @@ upgrade: build ## from the last release, built out of Git's history, to this one
 	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run 'Upgrade|ChecksAcrossReleases')
 
 stored-data: package ## save what a release stores as test data, for integration/stored (COMMITS=its commit; root)
+	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	root=$(call root,bookworm,packages); SYSTOLE_SAVE='$(COMMITS)' SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin \
 	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab $(call test,./integration/lab/systemd,-count=1 -v -run TestSaveStoredData)
 

@@ -6,4 +6,7 @@
 //	templates    what "crm template vip" has saved on a, if the release has that template
 //	backup       of "crm cluster backup", with backup.key if the release can encrypt secrets
 //	expected     the configuration and the events, as that release has shown them
+//
+// The history of the client checks and the alerts' ledger are private to their packages, which read them from these archives
+// in their own stored_test.go.
 package stored

@@ -3,6 +3,7 @@ package stored
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,10 +17,12 @@ import (
 	"systole/crm/api"
 	"systole/crm/config/cib"
 	"systole/crm/consensus/store"
+	"systole/crm/control/catalog"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"
 	"systole/crm/service/inspect"
 	"systole/crm/service/secret"
+	"systole/crm/setup/template/form"
 	"systole/crm/setup/template/vip"
 )
 
@@ -32,6 +35,7 @@ var releases = map[string]string{
 	"ecd31c2f": "events account sealed site",
 	"42957be9": "events account sealed site",
 	"d7d975ca": "events account sealed site",
+	"b47f156f": "events account sealed site values",
 }
 
 func TestEveryReleaseOpens(t *testing.T) {
@@ -85,6 +89,9 @@ func (s saved) checkNode(node string) {
 	s.must(err)
 	s.checkConfiguration(node, c, "crm_config", "nodes", "resources", "constraints")
 	s.checkSecrets(node, dir)
+	if s.has("values") {
+		s.checkValues(node, c)
+	}
 	if s.has("events") {
 		history, err := events.File(dir.EventsPath()).Load()
 		s.must(err)
@@ -110,6 +117,17 @@ func (s saved) checkBackup() {
 	s.checkConfiguration("the backup", c, "resources", "constraints")
 	if s.has("sealed") {
 		s.checkSecrets("the backup", dir)
+	}
+	if s.has("values") {
+		s.checkValues("the backup", c)
+	}
+}
+
+// checkValues checks that the cluster has the values with which the template was applied.
+func (s saved) checkValues(where string, c *cib.CIB) {
+	got := catalog.StoredSites(c.Configuration())[vip.Template.Names()].Values
+	if want := form.Read(string(s.read("templates/vip"))); got["service"] != "nginx" || !maps.Equal(got, want) {
+		s.Errorf("%s has the template's values %v, want %v", where, got, want)
 	}
 }
 

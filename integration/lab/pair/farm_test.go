@@ -48,7 +48,7 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	first, err := author.Post(t.Context(), "The first year", "Written on the pair", 0)
 	m.must(err)
 
-	m.reloadOntoLastRelease(pair...)
+	m.reloadOntoOldestRelease(pair...)
 	for _, n := range pair {
 		m.run(n, "dpkg -i systole_*.deb")
 	}

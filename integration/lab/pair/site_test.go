@@ -167,11 +167,11 @@ func (m *machines) apply(commands []labcluster.Typed, answers string) {
 	}
 }
 
-// reloadOntoLastRelease takes machines from an earlier release to the last one, from which the package can be installed.
-func (m *machines) reloadOntoLastRelease(nodes ...*lab.Node) {
-	last, err := releases.Released(releases.LastRelease)
+// reloadOntoOldestRelease takes machines from an earlier release to the oldest one from which the package can be installed.
+func (m *machines) reloadOntoOldestRelease(nodes ...*lab.Node) {
+	oldest, err := releases.Released(releases.OldestRelease)
 	m.must(err)
 	for _, n := range nodes {
-		m.run(n, "install -t /usr/sbin /outside"+last+"/*; systemctl reload systoled")
+		m.run(n, "install -t /usr/sbin /outside"+oldest+"/*; systemctl reload systoled")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	releases "systole/integration/namespaces/nscluster"
 )
 
-// TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a still runs the last release.
+// TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a runs the oldest release that may be its peer.
 func TestServiceOfEarlierRelease(t *testing.T) {
 	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
 	s := newSite(t, "a", "b")
@@ -35,10 +35,10 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 	run(t, a, getCount+"; crm resource meta counter set resource-stickiness 555")
 	configured := run(t, a, "crm configure show")
 
-	t.Log("the package is refused until the daemon is of the last release")
+	t.Log("the package is refused until the daemon is of the oldest release that it accepts")
 	prints(b, "! dpkg -i /root/build/*.deb", "nothing was installed: this node runs Systole 1.2.0, which is too old")
 	prints(b, "systoled --version", "1.2.0")
-	s.installRelease(t, releases.LastRelease)
+	s.installRelease(t, releases.OldestRelease)
 	s.everywhere(t, "systemctl reload systoled")
 
 	t.Log("b is upgraded, and only sets its old copy aside")

@@ -24,6 +24,11 @@ END
 crm resource secret stash kept fake
 crm node attribute a set keepsake 1
 if crm help console | grep -q passwd; then echo tell-no-one-at-all | crm console passwd keepsake; echo keepsake >expected/account; fi
+if [ -e /var/lib/systole/checks.json ]; then
+	crm configure alert diary file select problems to /var/log/diary.log
+	crm configure primitive broken ocf:systole:Dummy params state=/nowhere/state
+	until grep -q '"received"' "$(find /var/lib/systole -name alerts)" && grep -q '"http://' /var/lib/systole/checks.json; do sleep 1; done
+fi
 echo 'correct horse battery' >backup.key
 if crm help cluster backup | grep -q key-file; then crm cluster backup --key-file backup.key backup; else rm backup.key; crm cluster backup backup; fi
 crm configure show xml >expected/configuration.xml

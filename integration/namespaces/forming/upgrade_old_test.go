@@ -18,9 +18,9 @@ import (
 
 const tooOld = "runs Systole 1.3.0, which is too old"
 
-// Neither the old node nor its peer can be reloaded onto this release until both run the last one. Nothing stops.
-func TestUpgradeByWayOfTheLastRelease(t *testing.T) {
-	last := released(t, nscluster.LastRelease)
+// Neither the old node nor its peer can be reloaded onto this release until both run the oldest one that it accepts. Nothing stops.
+func TestUpgradeByWayOfTheOldestRelease(t *testing.T) {
+	oldest := released(t, nscluster.OldestRelease)
 	l := begin(t, nscluster.Options{Bin: released(t, nscluster.TooOld), Nodes: 2, DetectWithin: unhurried})
 	active, idle := l.servePair(takesAddresses)
 	l.bothTogether()
@@ -29,10 +29,10 @@ func TestUpgradeByWayOfTheLastRelease(t *testing.T) {
 	l.refusesUpgrade(active, nscluster.Bin(), active.Name+" "+tooOld)
 	l.must(l.c.SignalDaemon(active, syscall.SIGHUP))
 	l.logsSay(active, "reload refused")
-	l.reloadUnnoticed(active, last)
+	l.reloadUnnoticed(active, oldest)
 	l.refusesUpgrade(active, nscluster.Bin(), idle.Name+" "+tooOld)
-	l.runs(active, last)
-	l.reloadUnnoticed(idle, last)
+	l.runs(active, oldest)
+	l.reloadUnnoticed(idle, oldest)
 	l.reloadUnnoticed(active, nscluster.Bin())
 	l.reloadUnnoticed(idle, nscluster.Bin())
 

@@ -27,7 +27,7 @@ func buildReleases() error {
 		return nil
 	}
 	nscluster.Required = true
-	for _, commit := range []string{nscluster.LastRelease, nscluster.TooOld} {
+	for _, commit := range []string{nscluster.LastRelease, nscluster.OldestRelease, nscluster.TooOld} {
 		if _, err := nscluster.Released(commit); err != nil {
 			return err
 		}

@@ -14,9 +14,11 @@ const (
 	Release120 = "ecd31c2f"
 	Release130 = "42957be9"
 	Release140 = "d7d975ca"
+	Release150 = "b47f156f"
 
-	LastRelease = Release140 // it may run beside this code
-	TooOld      = Release130 // the newest release that may not
+	LastRelease   = Release150
+	OldestRelease = Release140 // the oldest that may run beside this code; earlier ones are upgraded by way of it
+	TooOld        = Release130 // the newest release that may not
 )
 
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
