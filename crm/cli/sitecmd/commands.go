@@ -239,7 +239,7 @@ func requireOnBoth(ctx context.Context, c *shell.Call, what, remedy string, file
 func onSite(run func(context.Context, *shell.Call, site.Site) error) func(context.Context, *shell.Call) error {
 	return func(ctx context.Context, c *shell.Call) error {
 		if _, err := os.Stat(lamp.SubstituteMarker); err == nil {
-			return exit.Errorf(exit.Unavailable, "this machine only helps to serve the site; run the command on the active machine (crm resource locate site)")
+			return exit.Errorf(exit.Unavailable, "this machine only helps to serve the site; %w", site.ErrNotActive)
 		}
 		s, err := Open(ctx, c)
 		if err != nil {

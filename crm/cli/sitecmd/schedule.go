@@ -1,6 +1,7 @@
 package sitecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/source"
+	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/config/cib"
@@ -26,9 +28,9 @@ func scheduleCommand() *shell.Command {
 		Name: "schedule", Args: "[DIRECTORY]", Short: "Show or change the web site's daily backup", Max: 1, Run: siteSchedule,
 		Long: "The active machine of a lamp-pair site makes a backup every day, by default in " + sitebackup.DefaultDirectory + ", and crm health warns if one " +
 			"fails or is overdue. Without arguments, the command shows the schedule and the last backup. To change the schedule, run it on the active " +
-			"machine with a DIRECTORY, in which it makes a backup at once.",
+			"machine with a DIRECTORY, in which it makes a backup at once. Options that you leave out keep their present values.",
 		Flags: func(fs *pflag.FlagSet) {
-			fs.Int("keep", sitebackup.DefaultKeep, "keep this `NUMBER` of backups in the directory")
+			fs.Int("keep", sitebackup.DefaultKeep, "keep the backups of this `NUMBER` of days")
 			fs.String("at", sitebackup.DefaultTime, "the local `TIME` of day")
 			fs.Bool("now", false, "make a scheduled backup now")
 			fs.Bool("if-due", false, "make one only if it is due, as the timer does")
@@ -60,19 +62,42 @@ func siteSchedule(ctx context.Context, c *shell.Call) error {
 	}
 	switch schedule := sitebackup.Read(doc.Root()); {
 	case mode == "":
-		showSchedule(ctx, c, schedule)
+		showSchedule(c, schedule)
 	case mode == "off":
-		return setSchedule(ctx, c, sitebackup.Schedule{Off: true})
+		return endSchedule(ctx, c)
 	case mode == "now" && !schedule.Exists():
 		return exit.Errorf(exit.NoSuch, "no backups are scheduled; run crm site schedule DIRECTORY")
-	case mode == "now", isDue(ctx, c, schedule):
+	case mode == "now":
 		return onSite(runScheduledBackup)(ctx, c)
+	case schedule.Exists():
+		return backUpIfDue(ctx, c, schedule)
 	}
 	return nil
 }
 
-func isDue(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule) bool {
-	return schedule.Due(c.Now().Local()) || !schedule.HasFailed() && lastBackupIsGone(ctx, c, schedule)
+// backUpIfDue is what the timer runs.
+func backUpIfDue(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule) error {
+	node, err := c.LocalName(ctx)
+	if err != nil {
+		return err
+	}
+	days := daysIn(c, schedule)
+	if schedule.Due(days, node, c.Now().Local()) {
+		if err := onSite(runScheduledBackup)(ctx, c); !errors.Is(err, site.ErrNotActive) {
+			return err
+		}
+		return nil
+	}
+	// The CIB may lack a backup, as after a rollback of the configuration, or after a crash before it was recorded.
+	if newest := sitebackup.Newest(days); schedule.IsBehind(newest.Time) {
+		return record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: newest.Time, Node: node, Detail: newest.Path})
+	}
+	return nil
+}
+
+// daysIn returns the backups that this machine has in a schedule's directory.
+func daysIn(c *shell.Call, schedule sitebackup.Schedule) []sitebackup.Day {
+	return schedule.Days(site.Generations(schedule.Directory), c.Now().Local())
 }
 
 // ScheduleByDefault gives the site the default schedule, unless its owner has chosen one, or none. It prints the schedule. The timer of
@@ -92,61 +117,106 @@ func ScheduleByDefault(ctx context.Context, c *shell.Call) error {
 }
 
 // beginSchedule makes a first backup, and records the schedule only if that has worked.
-func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
-	var schedule sitebackup.Schedule
+func beginSchedule(ctx context.Context, c *shell.Call) error {
+	schedule, err := requestedSchedule(ctx, c)
+	if err != nil {
+		return err
+	}
+	begin := onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
+		if err := requireOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
+			return err
+		}
+		schedule.Saved.Time = c.Now().Local()
+		if schedule.Saved.Node, err = c.LocalName(ctx); err != nil {
+			return err
+		}
+		if schedule.Saved.Detail, err = s.AddGeneration(ctx, schedule, schedule.Saved.Time); err != nil {
+			return fmt.Errorf("%w\nthe schedule was not changed", err)
+		}
+		schedule.Remote = site.IsRemote(schedule.Directory)
+		if err := editSchedule(ctx, c, func(current *sitebackup.Schedule) { *current = schedule }); err != nil {
+			return err // a schedule that was refused deletes nothing
+		}
+		defer showSchedule(c, schedule)
+		return site.Rotate(schedule, schedule.Saved.Time)
+	})
+	return begin(ctx, c)
+}
+
+// requestedSchedule returns the schedule of the command line. An option that is left out keeps its present value.
+func requestedSchedule(ctx context.Context, c *shell.Call) (schedule sitebackup.Schedule, err error) {
+	schedule.Directory = filepath.Clean(c.Args[0])
 	schedule.Keep, _ = c.Flags.GetInt("keep")
 	at, _ := c.Flags.GetString("at")
 	schedule.At, err = time.Parse(sitebackup.Clock, at)
 	switch {
 	case err != nil:
-		return exit.Errorf(exit.Usage, "--at: %q is not a time of day such as 03:30", at)
+		return schedule, exit.Errorf(exit.Usage, "--at: %q is not a time of day such as 03:30", at)
 	case schedule.Keep < 1:
-		return exit.Errorf(exit.Usage, "--keep must be at least 1")
-	case !filepath.IsAbs(c.Args[0]):
-		return exit.Errorf(exit.Usage, "%q is not an absolute path such as /var/backups/site", c.Args[0])
+		return schedule, exit.Errorf(exit.Usage, "--keep must be at least 1")
+	case !filepath.IsAbs(schedule.Directory):
+		return schedule, exit.Errorf(exit.Usage, "%q is not an absolute path such as /var/backups/site", c.Args[0])
 	}
-	schedule.Directory = filepath.Clean(c.Args[0])
-	begin := onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
-		if err := requireOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
-			return err
-		}
-		schedule.Saved, err = attemptBackup(ctx, c, s, schedule)
-		if err != nil {
-			return fmt.Errorf("%w\nthe schedule was not changed", err)
-		}
-		schedule.Remote = site.IsRemote(schedule.Directory)
-		return setSchedule(ctx, c, schedule)
-	})
-	return begin(ctx, c)
+	doc, err := c.Source.Read(ctx)
+	if err != nil {
+		return schedule, err
+	}
+	present := sitebackup.Read(doc.Root())
+	if present.Exists() && !c.Flags.Changed("at") {
+		schedule.At = present.At
+	}
+	if !c.Flags.Changed("keep") {
+		// The directory may have the backups of a longer schedule that the CIB does not know, as on a new pair.
+		schedule.Keep = max(cmp.Or(present.Keep, schedule.Keep), len(daysIn(c, schedule)))
+	}
+	return schedule, nil
 }
 
 // runScheduledBackup makes one backup, and records its success or failure in the CIB.
 func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site) error {
-	doc, err := c.Source.Read(ctx) // the command for which this one has waited may have changed the schedule
-	if err != nil {
+	doc, err1 := c.Source.Read(ctx) // the command for which this one has waited may have changed the schedule
+	node, err2 := c.LocalName(ctx)
+	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	schedule := sitebackup.Read(doc.Root())
+	schedule, now := sitebackup.Read(doc.Root()), c.Now().Local()
 	byTimer, _ := c.Flags.GetBool("if-due")
-	if !schedule.Exists() || byTimer && !isDue(ctx, c, schedule) {
+	if !schedule.Exists() || byTimer && !schedule.Due(daysIn(c, schedule), node, now) {
 		return nil
 	}
-	attempt, failure := attemptBackup(ctx, c, s, schedule)
-	if errors.Is(failure, site.ErrNoSite) && !schedule.HasSaved() {
+	archive, err := s.AddGeneration(ctx, schedule, now)
+	if errors.Is(err, site.ErrNoSite) && !schedule.HasSaved() {
 		if byTimer {
 			return awaitSite(ctx, c, schedule)
 		}
-		return failure
+		return err
 	}
-	if failure == nil {
-		c.IO.Printf("The backup is in %s.\n", attempt.Detail)
+	if err == nil {
+		c.IO.Printf("The backup is in %s.\n", archive)
+		err = site.Rotate(schedule, now)
 	}
-	return errors.Join(failure, editSchedule(ctx, c, func(current *sitebackup.Schedule) {
-		current.Failed = attempt
-		if failure == nil {
-			current.Saved, current.Failed = attempt, sitebackup.Attempt{}
-		}
-	}))
+	if err != nil {
+		detail := fmt.Sprintf("%.*s", maxBackupError, display.Folded(err.Error()))
+		return errors.Join(err, record(ctx, c, sitebackup.Failed, sitebackup.Attempt{Time: now, Node: node, Detail: detail}))
+	}
+	return record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: now, Node: node, Detail: archive})
+}
+
+// maxBackupError bounds what a failure puts into the CIB, in characters.
+const maxBackupError = 500
+
+// record stores an attempt for crm health: in the configuration, or in a node attribute if the cluster takes no changes now.
+func record(ctx context.Context, c *shell.Call, outcome sitebackup.Outcome, attempt sitebackup.Attempt) error {
+	refusal := editSchedule(ctx, c, func(current *sitebackup.Schedule) { current.Record(outcome, attempt) })
+	client, err := c.Source.Client()
+	if refusal == nil || err != nil {
+		return refusal
+	}
+	name, value := attempt.Attribute(outcome)
+	if client.UpdateAttr(ctx, api.AttrUpdate{Name: name, Value: &value}) != nil {
+		return refusal
+	}
+	return nil
 }
 
 // awaitSite keeps a schedule from becoming overdue while there is no site to back up. It writes to the CIB only twice a day.
@@ -157,28 +227,12 @@ func awaitSite(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule)
 	return editSchedule(ctx, c, func(current *sitebackup.Schedule) { current.Since, current.Failed = c.Now(), sitebackup.Attempt{} })
 }
 
-// maxBackupError bounds what a failure puts into the CIB, in characters.
-const maxBackupError = 500
-
-func attemptBackup(
-	ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule,
-) (a sitebackup.Attempt, err error) {
-	a.Time = c.Now()
-	a.Node, err = c.LocalName(ctx)
-	if err == nil {
-		a.Detail, err = s.AddGeneration(ctx, schedule, a.Time)
-	}
-	if err != nil {
-		a.Detail = fmt.Sprintf("%.*s", maxBackupError, display.Folded(err.Error()))
-	}
-	return a, err
-}
-
-func setSchedule(ctx context.Context, c *shell.Call, schedule sitebackup.Schedule) error {
-	if err := editSchedule(ctx, c, func(current *sitebackup.Schedule) { *current = schedule }); err != nil {
+func endSchedule(ctx context.Context, c *shell.Call) error {
+	off := sitebackup.Schedule{Off: true}
+	if err := editSchedule(ctx, c, func(current *sitebackup.Schedule) { *current = off }); err != nil {
 		return err
 	}
-	showSchedule(ctx, c, schedule)
+	showSchedule(c, off)
 	return nil
 }
 
@@ -191,19 +245,11 @@ func editSchedule(ctx context.Context, c *shell.Call, edit func(*sitebackup.Sche
 	return err
 }
 
-func lastBackupIsGone(ctx context.Context, c *shell.Call, s sitebackup.Schedule) bool {
-	if !s.HasSaved() || !c.Source.Live() {
-		return false
-	}
-	node, err := c.LocalName(ctx)
-	return err == nil && site.LastIsGone(s, node)
-}
-
 func describe(s sitebackup.Schedule) string {
-	return fmt.Sprintf("The active machine backs up the site every day at %s, and keeps the last %d in %s.", s.At.Format(sitebackup.Clock), s.Keep, s.Directory)
+	return fmt.Sprintf("The active machine backs up the site every day at %s, and keeps the last %d days in %s.", s.At.Format(sitebackup.Clock), s.Keep, s.Directory)
 }
 
-func showSchedule(ctx context.Context, c *shell.Call, s sitebackup.Schedule) {
+func showSchedule(c *shell.Call, s sitebackup.Schedule) {
 	if !s.Exists() {
 		c.IO.Printf("No backups are scheduled.\n")
 		return
@@ -214,10 +260,12 @@ func showSchedule(ctx context.Context, c *shell.Call, s sitebackup.Schedule) {
 	} else {
 		c.IO.Printf("No backup has been made yet; the first is due within ten minutes, once there is a site.\n")
 	}
-	if lastBackupIsGone(ctx, c, s) {
-		c.IO.Printf("That file no longer exists; to make a new backup, run crm site schedule --now on the active machine.\n")
-	}
 	if s.HasFailed() {
 		c.IO.Printf("Failed since: %s\n", s.Failed)
+	}
+	if days := daysIn(c, s); len(days) > 0 {
+		c.IO.Printf("Newest backup on this machine: %s\nDays with a backup on this machine: %d\n", sitebackup.Newest(days).Path, len(days))
+	} else if s.HasSaved() {
+		c.IO.Printf("This machine has no backup in that directory.\n")
 	}
 }

@@ -108,10 +108,7 @@ func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
 	}
 
 	schedule := sitebackup.Schedule{Keep: 2, Directory: treeOf(t, "site-mine.tar.gz", workPrefix+"1/half", ".site-20260101-000000.tar.gz123")}
-	add := func(day int) error {
-		_, err := w.AddGeneration(t.Context(), schedule, time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC))
-		return err
-	}
+	add := func(day int) error { return w.backUpOn(day, schedule) }
 	w.must(add(1), add(2), add(3))
 	w.sql("DROP TABLE `my-blog`.x_posts")
 	w.refuses(add(4), "lacks x_posts")
@@ -122,6 +119,15 @@ func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
 	if left, err := os.ReadDir(schedule.Directory); fmt.Sprint(left) != want {
 		t.Errorf("the directory has %v (%v), want %s", left, err, want)
 	}
+}
+
+// backUpOn makes the scheduled backup of a day in March.
+func (w *world) backUpOn(day int, schedule sitebackup.Schedule) error {
+	now := time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC)
+	if _, err := w.AddGeneration(w.Context(), schedule, now); err != nil {
+		return err
+	}
+	return Rotate(schedule, now)
 }
 
 func TestOddFilesDoNotSpoilARestore(t *testing.T) {
@@ -193,13 +199,11 @@ func FuzzAuthority(f *testing.F) {
 	})
 }
 
-func TestLastIsGone(t *testing.T) {
-	dir := treeOf(t, "kept")
-	gone := func(file, node string) bool {
-		return LastIsGone(sitebackup.Schedule{Directory: dir, Saved: sitebackup.Attempt{Node: "a", Detail: filepath.Join(dir, file)}}, node)
-	}
-	if got := fmt.Sprint(gone("deleted", "a"), gone("kept", "a"), gone("deleted", "b")); got != "true false false" {
-		t.Errorf("deleted, kept, and on another machine: %s", got)
+func TestOnlyArchivesAreGenerations(t *testing.T) {
+	dir := treeOf(t, "site-20260301-000000.tar.gz=data", "site-20260302-000000.tar.gz/a", "site-mine.tar.gz=data", incompleteArchive+"=data")
+	err := errors.Join(os.WriteFile(dir+"/site-20260303-000000.tar.gz", nil, 0o600), os.Symlink("site-mine.tar.gz", dir+"/site-20260304-000000.tar.gz"))
+	if got := Generations(dir); err != nil || len(got) != 1 || filepath.Base(got[0].Path) != "site-20260301-000000.tar.gz" {
+		t.Errorf("got %v (%v)", got, err)
 	}
 }
 

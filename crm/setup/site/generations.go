@@ -26,24 +26,26 @@ const generation = "site-20060102-150405.tar.gz"
 // retries neither fill the disk nor displace good backups.
 const incompleteArchive = "site-incomplete.tar.gz"
 
-// LastIsGone reports whether a schedule's last backup is known to have been deleted. A node can only know that if it wrote the
-// backup to its own disk, or has the backup's network file system mounted.
-func LastIsGone(schedule sitebackup.Schedule, node string) bool {
-	inReach := schedule.Saved.Node == node
-	if schedule.Remote {
-		inReach = IsRemote(schedule.Directory)
-	}
-	_, err := os.Lstat(schedule.Saved.Detail)
-	return schedule.Exists() && inReach && errors.Is(err, os.ErrNotExist)
-}
-
 func IsRemote(dir string) bool {
 	var disk unix.Statfs_t
 	remote := []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}
 	return unix.Statfs(dir, &disk) == nil && slices.Contains(remote, uint32(disk.Type))
 }
 
-// AddGeneration makes a backup in a schedule's directory, and deletes those that are no longer to be kept.
+// Generations returns the scheduled backups in a directory, the oldest first. A directory that cannot be read has none.
+func Generations(dir string) (archives []sitebackup.Archive) {
+	entries, _ := os.ReadDir(dir) // the next backup reports the error
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		began, err := time.Parse(generation, e.Name())
+		if err == nil && e.Type().IsRegular() && sizeOf(path) > 0 {
+			archives = append(archives, sitebackup.Archive{Path: path, Time: began})
+		}
+	}
+	return archives
+}
+
+// AddGeneration makes a backup in a schedule's directory.
 func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, now time.Time) (archive string, _ error) {
 	dir := schedule.Directory
 	if schedule.Remote && !IsRemote(dir) {
@@ -55,14 +57,17 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 	if err := nofollow.MkdirAll(dir, 0o700); err != nil {
 		return "", exit.With(exit.CantCreate, err)
 	}
-	older, err := sweep(dir)
-	if err != nil {
+	if err := sweep(dir); err != nil {
 		return "", err
+	}
+	var older []string
+	for _, a := range Generations(dir) {
+		older = append(older, a.Path)
 	}
 	archive = filepath.Join(dir, now.UTC().Format(generation))
 	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
 	reserve := scheduledReserve(dir)
-	err = s.backUpLeaving(ctx, archive, reserve)
+	err := s.backUpLeaving(ctx, archive, reserve)
 	for errors.Is(err, errNoRoom) && deletingMakesRoom(dir, older, reserve) {
 		s.Notify("Deleting " + older[0] + ", because the disk has no room for more backups.")
 		if err := os.Remove(older[0]); err != nil {
@@ -75,14 +80,15 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 		incomplete.archive = filepath.Join(dir, incompleteArchive)
 		return "", errors.Join(incomplete, os.Rename(archive, incomplete.archive))
 	}
-	if err != nil {
-		return "", err
-	}
-	for schedule.Keep > 0 && len(older) >= schedule.Keep { // the new archive counts toward Keep
-		err = errors.Join(err, os.Remove(older[0]))
-		older = older[1:]
-	}
 	return archive, err
+}
+
+// Rotate deletes the generations that a schedule no longer keeps, after a backup that began at now.
+func Rotate(schedule sitebackup.Schedule, now time.Time) (err error) {
+	for _, archive := range schedule.Surplus(schedule.Days(Generations(schedule.Directory), now)) {
+		err = errors.Join(err, os.Remove(archive.Path))
+	}
+	return err
 }
 
 // scheduledReserve is the space that scheduled backups leave free: a tenth of the file system, up to 4 GiB. Nobody watches them, and
@@ -114,21 +120,17 @@ func sizeOf(path string) uint64 {
 	return uint64(info.Size())
 }
 
-// sweep removes what killed backups have left in a directory, and returns its generations, the oldest first.
-func sweep(dir string) (archives []string, err error) {
+// sweep removes what killed backups have left in a directory.
+func sweep(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
 		// renameio names the temporary file of an archive ".NAME" plus random digits.
 		pending := e.Name()[0] == '.' && isGeneration(strings.TrimRight(e.Name()[1:], "0123456789"))
-		switch {
-		case isGeneration(e.Name()):
-			archives = append(archives, path)
-		case pending, strings.HasPrefix(e.Name(), workPrefix):
-			err = errors.Join(err, os.RemoveAll(path))
+		if pending || strings.HasPrefix(e.Name(), workPrefix) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}
-	return archives, err
+	return err
 }
 
 func isGeneration(name string) bool {

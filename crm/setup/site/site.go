@@ -92,10 +92,13 @@ type Cluster interface {
 
 func (s Site) path(names ...string) string { return filepath.Join(s.Dir, filepath.Join(names...)) }
 
+// ErrNotActive is in the error of a command on a machine that does not run the site.
+var ErrNotActive = errors.New("run the command on the active machine (crm resource locate site)")
+
 // Lock makes sure that this machine has the site, and waits until no other command works on it, such as the daily backup.
 func (s Site) Lock(ctx context.Context) (unlock func() error, err error) {
 	if !exists(s.path(databaseDir)) || !exists(s.Socket) { // a machine may mount the files without running the database
-		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site's database; run the command on the active machine (crm resource locate site)")
+		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site's database; %w", ErrNotActive)
 	}
 	dir, err := os.Open(s.Dir)
 	if err != nil {

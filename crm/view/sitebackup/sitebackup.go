@@ -1,24 +1,24 @@
-// Package sitebackup reads and writes the schedule of a web site's daily backup, and the outcome of the last one. Both are stored
-// as a property set in the CIB, so that every machine knows them, even a replacement. The package does no I/O.
+// Package sitebackup has the schedule of a web site's daily backup. It is stored as a property set in the CIB, so that every machine
+// knows it, even a replacement. The outcome of the last backup is stored with it, for crm health. Which backups exist is known only
+// from their directory. The package does no I/O.
 package sitebackup
 
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"systole/crm/config/cib"
+	"systole/crm/consensus/command"
 	"systole/crm/control/catalog"
 )
 
 // Clock is the layout of a time of day.
 const Clock = "15:04"
 
-const (
-	retryAfter = time.Hour
-	// overdueAfter is a day, and the time that a large backup may take.
-	overdueAfter = 28 * time.Hour
-)
+// overdueAfter is a day, and the time that a large backup may take.
+const overdueAfter = 28 * time.Hour
 
 // Schedule is the configuration and state of the daily backup. It is zero if the site has never had one.
 type Schedule struct {
@@ -27,7 +27,7 @@ type Schedule struct {
 	Directory string
 	// Remote is true if Directory was on a network file system when it was set up. No backup is made while that is unmounted.
 	Remote bool
-	Keep   int // how many archives to keep; 0 for no limit
+	Keep   int // how many days keep their backups; 0 for no limit
 	// At has only a time of day, which is meant in the active machine's time zone.
 	At time.Time
 	// Since is when the schedule began to wait for its first backup.
@@ -55,6 +55,15 @@ type Attempt struct {
 	Node, Detail string
 }
 
+// Outcome says how an attempt has ended. It is a part of the names under which the attempt is stored.
+type Outcome string
+
+// These are the outcomes of an attempt.
+const (
+	Saved  Outcome = "saved"
+	Failed Outcome = "failed"
+)
+
 // Exists reports whether backups are scheduled.
 func (s Schedule) Exists() bool { return s.Directory != "" }
 
@@ -67,17 +76,16 @@ func (s Schedule) HasSaved() bool { return !s.Saved.Time.IsZero() }
 // HasFailed reports whether the last attempt has failed.
 func (s Schedule) HasFailed() bool { return !s.Failed.Time.IsZero() }
 
-// Due reports whether a backup should be made now. A missed one is made up for, and a failed one is retried hourly.
-func (s Schedule) Due(now time.Time) bool {
-	if s.HasFailed() {
-		return now.Sub(s.Failed.Time).Abs() >= retryAfter
+// Record makes an attempt the last one.
+func (s *Schedule) Record(outcome Outcome, a Attempt) {
+	s.Failed = a
+	if outcome == Saved {
+		s.Saved, s.Failed = a, Attempt{}
 	}
-	last := time.Date(now.Year(), now.Month(), now.Day(), s.At.Hour(), s.At.Minute(), 0, 0, now.Location())
-	if last.After(now) {
-		last = last.AddDate(0, 0, -1)
-	}
-	return s.Overdue(now) || s.Exists() && s.Saved.Time.Before(last)
 }
+
+// IsBehind reports whether the schedule knows of no attempt at or after a time.
+func (s Schedule) IsBehind(t time.Time) bool { return t.After(s.Saved.Time) && t.After(s.Failed.Time) }
 
 // Overdue reports whether the last backup is older than overdueAfter, or is dated as far in the future by a wrong clock.
 // Before the first backup, the age of the schedule counts.
@@ -105,18 +113,36 @@ func Read(root *cib.Element) Schedule {
 		}
 	}
 	get := func(name string) string { return values[prefix+name] }
-	attempt := func(name string) Attempt {
+	attempt := func(outcome Outcome) Attempt {
+		name := string(outcome)
 		at, _ := time.Parse(time.RFC3339, get(name))
 		return Attempt{Time: at, Node: get(name + "-node"), Detail: get(name + "-detail")}
 	}
 	if get("directory") == "" {
 		return Schedule{Off: cib.True(get("off"))}
 	}
-	s := Schedule{Directory: get("directory"), Remote: cib.True(get("remote")), Saved: attempt("saved"), Failed: attempt("failed")}
+	s := Schedule{Directory: get("directory"), Remote: cib.True(get("remote")), Saved: attempt(Saved), Failed: attempt(Failed)}
 	s.Keep, _ = strconv.Atoi(get("keep"))
 	s.At, _ = time.Parse(Clock, get("at"))
 	s.Since, _ = time.Parse(time.RFC3339, get("since"))
+	for node := range command.RecordsIn(root) {
+		s.addAttribute(node, Saved)
+		s.addAttribute(node, Failed)
+	}
 	return s
+}
+
+// Attribute returns an attempt as a transient attribute of its node. A pair that waits for a lost machine refuses changes of the
+// configuration, but still takes those. [Read] counts whichever is newer.
+func (a Attempt) Attribute(outcome Outcome) (name, value string) {
+	return prefix + string(outcome), a.Time.UTC().Format(time.RFC3339) + " " + a.Detail
+}
+
+func (s *Schedule) addAttribute(node command.NodeRecord, outcome Outcome) {
+	when, detail, _ := strings.Cut(node.Attribute(prefix+string(outcome)), " ")
+	if at, err := time.Parse(time.RFC3339, when); err == nil && s.IsBehind(at) {
+		s.Record(outcome, Attempt{Time: at, Node: node.Name, Detail: detail})
+	}
 }
 
 // Into returns a CIB that has this schedule in place of any other.
@@ -139,8 +165,8 @@ func (s Schedule) set() *cib.Element {
 	add := func(name, value string) {
 		set = set.Append(cib.New("nvpair", "id", set.ID()+"-"+prefix+name, "name", prefix+name, "value", value))
 	}
-	attempt := func(name string, a Attempt) {
-		if !a.Time.IsZero() {
+	attempt := func(outcome Outcome, a Attempt) {
+		if name := string(outcome); !a.Time.IsZero() {
 			add(name, a.Time.UTC().Format(time.RFC3339))
 			add(name+"-node", a.Node)
 			add(name+"-detail", a.Detail)
@@ -157,8 +183,8 @@ func (s Schedule) set() *cib.Element {
 	if !s.Since.IsZero() {
 		add("since", s.Since.UTC().Format(time.RFC3339))
 	}
-	attempt("saved", s.Saved)
-	attempt("failed", s.Failed)
+	attempt(Saved, s.Saved)
+	attempt(Failed, s.Failed)
 	return set
 }
 

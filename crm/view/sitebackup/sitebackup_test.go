@@ -9,35 +9,46 @@ import (
 
 func hour(h int) time.Time { return time.Date(2026, 3, 1, h, 0, 0, 0, time.UTC) }
 
-func TestDue(t *testing.T) {
-	for _, c := range []struct {
-		saved, failed, now int
-		due, overdue       bool
-	}{
-		{saved: 3, now: 3}, {saved: 3, now: 26}, {saved: 12, now: 27, due: true}, {saved: 3, now: 32, due: true, overdue: true},
-		{saved: 3, failed: 27, now: 27}, {saved: 3, failed: 27, now: 28, due: true}, {saved: 999, now: 4, due: true, overdue: true},
-	} {
-		s := Schedule{Directory: "/b", At: hour(3), Saved: Attempt{Time: hour(c.saved)}}
-		if c.failed != 0 {
-			s.Failed.Time = hour(c.failed)
+func TestOverdue(t *testing.T) {
+	for saved, want := range map[int]bool{32: false, 4: false, 3: true, 999: true} {
+		if s := (Schedule{Directory: "/b", Saved: Attempt{Time: hour(saved)}}); s.Overdue(hour(32)) != want {
+			t.Errorf("saved at hour %d: overdue is %v at hour 32", saved, !want)
 		}
-		if now := hour(c.now); s.Due(now) != c.due || s.Overdue(now) != c.overdue || (Schedule{}).Due(now) {
-			t.Errorf("%+v: due %v, overdue %v", c, s.Due(now), s.Overdue(now))
+	}
+}
+
+func TestTheNewestAttemptCounts(t *testing.T) {
+	note := Schedule{Directory: "/b", Saved: Attempt{hour(5), "a", "/b/noted"}}
+	for _, c := range []struct {
+		saved, failed int // the hours in the attributes of node b
+		want          string
+	}{
+		{3, 4, "a /b/noted, "}, {6, 4, "b /b/a file, "}, {3, 6, "a /b/noted, no room"}, {6, 7, "b /b/a file, no room"}, {7, 6, "b /b/a file, "},
+	} {
+		attributes := cib.New("instance_attributes")
+		for outcome, a := range map[Outcome]Attempt{Saved: {Time: hour(c.saved), Detail: "/b/a file"}, Failed: {Time: hour(c.failed), Detail: "no room"}} {
+			name, value := a.Attribute(outcome)
+			attributes = attributes.Append(cib.New("nvpair", "name", name, "value", value))
+		}
+		status := cib.New("status").Append(cib.New("node_state", "uname", "b").Append(cib.New("transient_attributes").Append(attributes)))
+		s := Read(note.Into(cib.New("cib").Append(cib.New("configuration").Append(cib.New("crm_config"))).Append(status)))
+		if got := s.Saved.Node + " " + s.Saved.Detail + ", " + s.Failed.Detail; got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
 
 func TestTheDefaultIsDueAtOnceButNotOverdue(t *testing.T) {
 	s := Default(hour(12))
-	if !s.Due(hour(12)) || s.Overdue(hour(12)) || !s.Overdue(hour(48)) {
-		t.Errorf("due %v, overdue %v, and after a day and a half %v", s.Due(hour(12)), s.Overdue(hour(12)), s.Overdue(hour(48)))
+	if !s.Due(nil, "a", hour(12)) || s.Overdue(hour(12)) || !s.Overdue(hour(48)) {
+		t.Errorf("due %v, overdue %v, and after a day and a half %v", s.Due(nil, "a", hour(12)), s.Overdue(hour(12)), s.Overdue(hour(48)))
 	}
 }
 
 func TestOffIsRemembered(t *testing.T) {
 	empty := cib.New("cib").Append(cib.New("configuration").Append(cib.New("crm_config")))
 	off := Read(Schedule{Off: true}.Into(Default(hour(0)).Into(empty)))
-	if !off.IsChosen() || off.Exists() || off.Due(hour(48)) || Read(empty).IsChosen() {
+	if !off.IsChosen() || off.Exists() || off.Due(nil, "a", hour(48)) || Read(empty).IsChosen() {
 		t.Errorf("got %+v", off)
 	}
 }

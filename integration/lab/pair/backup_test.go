@@ -44,7 +44,7 @@ func TestOwnerLosesBothMachines(t *testing.T) {
 	})
 	m.amongVisitors(diary, "the update", func() {
 		output := m.run(active, "crm template lamp-pair --update --yes 2>&1")
-		if !strings.Contains(output, "keeps the last 7 in /var/backups/site") || strings.Contains(output, "WARNING") {
+		if !strings.Contains(output, "keeps the last 7 days in /var/backups/site") || strings.Contains(output, "WARNING") {
 			t.Errorf("the update must say where the backups are, and warn of nothing:\n%s", output)
 		}
 		m.run(standby, "crm template lamp-pair --update --yes")
@@ -65,7 +65,7 @@ func TestOwnerLosesBothMachines(t *testing.T) {
 
 	// This is the next night's backup, which has all that was written.
 	const saved = "/lab/site.tar.gz"
-	m.run(active, `crm_attribute --name site-backup-saved --update 2020-01-01T00:00:00Z; systemctl start systole-site-backup
+	m.run(active, `mv /var/backups/site/* /var/backups/site/site-20200101-000000.tar.gz; systemctl start systole-site-backup
 		ls /var/backups/site | wc -l | grep -x 2; cp "$(ls /var/backups/site/* | tail -n 1)" `+saved)
 	for _, n := range m.Nodes {
 		n.PowerCut()
@@ -74,7 +74,7 @@ func TestOwnerLosesBothMachines(t *testing.T) {
 
 	m.newWordPressPair("")
 	active, _ = m.roles()
-	m.run(active, "crm site schedule | grep 'keeps the last 7 in /var/backups/site'")
+	m.run(active, "crm site schedule | grep 'keeps the last 7 days in /var/backups/site'")
 	output := m.run(active, "crm site restore --yes "+saved)
 	for _, want := range []string{"/etc/apache2/conf-enabled/mine.conf (only in the backup)", "site is restored"} { // its first page may be slow enough for a warning
 		if !strings.Contains(output, want) || strings.Contains(output, "be checked") {
