@@ -122,23 +122,26 @@ func beginSchedule(ctx context.Context, c *shell.Call) error {
 	if err != nil {
 		return err
 	}
-	begin := onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
+	begin := onSite(func(ctx context.Context, c *shell.Call, s site.Site) error {
 		if err := requireOnBoth(ctx, c, "timer for backups", "run "+catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
 			return err
 		}
-		schedule.Saved.Time = c.Now().Local()
-		if schedule.Saved.Node, err = c.LocalName(ctx); err != nil {
+		node, err := c.LocalName(ctx)
+		if err != nil {
 			return err
 		}
-		if schedule.Saved.Detail, err = s.AddGeneration(ctx, schedule, schedule.Saved.Time); err != nil {
+		now := c.Now().Local()
+		made, err := s.AddGeneration(ctx, schedule, now)
+		if err != nil {
 			return fmt.Errorf("%w\nthe schedule was not changed", err)
 		}
+		schedule.Saved = sitebackup.Attempt{Time: now, Node: node, Detail: made.Path}
 		schedule.Remote = site.IsRemote(schedule.Directory)
 		if err := editSchedule(ctx, c, func(current *sitebackup.Schedule) { *current = schedule }); err != nil {
 			return err // a schedule that was refused deletes nothing
 		}
 		defer showSchedule(c, schedule)
-		return site.Rotate(schedule, schedule.Saved.Time)
+		return made.Rotate(schedule)
 	})
 	return begin(ctx, c)
 }
@@ -184,7 +187,7 @@ func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site) error {
 	if !schedule.Exists() || byTimer && !schedule.Due(daysIn(c, schedule), node, now) {
 		return nil
 	}
-	archive, err := s.AddGeneration(ctx, schedule, now)
+	made, err := s.AddGeneration(ctx, schedule, now)
 	if errors.Is(err, site.ErrNoSite) && !schedule.HasSaved() {
 		if byTimer {
 			return awaitSite(ctx, c, schedule)
@@ -192,14 +195,14 @@ func runScheduledBackup(ctx context.Context, c *shell.Call, s site.Site) error {
 		return err
 	}
 	if err == nil {
-		c.IO.Printf("The backup is in %s.\n", archive)
-		err = site.Rotate(schedule, now)
+		c.IO.Printf("The backup is in %s.\n", made.Path)
+		err = made.Rotate(schedule)
 	}
 	if err != nil {
 		detail := fmt.Sprintf("%.*s", maxBackupError, display.Folded(err.Error()))
 		return errors.Join(err, record(ctx, c, sitebackup.Failed, sitebackup.Attempt{Time: now, Node: node, Detail: detail}))
 	}
-	return record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: now, Node: node, Detail: archive})
+	return record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: now, Node: node, Detail: made.Path})
 }
 
 // maxBackupError bounds what a failure puts into the CIB, in characters.

@@ -44,27 +44,35 @@ func (e Incomplete) Error() string { return e.archive + " is written, but " + e.
 
 // Backup writes an archive while the site runs. It dumps the database first, so that every upload in the dump is included.
 func (s Site) Backup(ctx context.Context, archive string) error {
-	return s.backUpLeaving(ctx, archive, reserve)
+	_, err := s.backUpTo(ctx, destination{complete: archive, incomplete: archive, reserve: reserve})
+	return err
 }
 
-// errNoRoom is in the error of a backup for which its file system has too little space.
-var errNoRoom = errors.New("no room for the backup")
+// destination says where a backup is written.
+type destination struct {
+	complete, incomplete string // the archive's path in either case; both are in one directory
+	reserve              uint64 // the bytes that must stay free on its file system
+}
 
 // ErrNoSite is the error of a backup if nothing has been installed or imported yet.
 var ErrNoSite = errors.New("there is no site to back up yet")
 
-// backUpLeaving writes an archive, unless that would leave fewer than some bytes free on its file system.
-func (s Site) backUpLeaving(ctx context.Context, archive string, bytes uint64) error {
-	dir, err := realPath(filepath.Dir(archive))
+// backUpTo writes an archive, and returns the most bytes that it took meanwhile.
+func (s Site) backUpTo(ctx context.Context, to destination) (roomUsed uint64, _ error) {
+	dir, err := realPath(filepath.Dir(to.complete))
 	if err != nil {
-		return exit.With(exit.CantCreate, err)
+		return 0, exit.With(exit.CantCreate, err)
 	}
 	if err := s.checkOutside(dir); err != nil {
-		return err
+		return 0, err
 	}
-	room := room{dir: dir, reserve: bytes}
-	room.full = exit.Errorf(exit.CantCreate, "%s has %w, which leaves %d MiB free; free some space, or choose another directory", dir, errNoRoom, bytes>>20)
-	return room.during(ctx, func(ctx context.Context) error { return s.writeBackup(ctx, room, archive) })
+	room := room{dir: dir, reserve: to.reserve}
+	room.full = exit.Errorf(exit.CantCreate, "%s has no room for the backup, which leaves %d MiB free; free some space, or choose another directory", dir, to.reserve>>20)
+	err = room.during(ctx, func(ctx context.Context) error {
+		roomUsed, err = s.writeBackup(ctx, room, to)
+		return err
+	})
+	return roomUsed, err
 }
 
 func (s Site) checkOutside(dir string) error {
@@ -77,24 +85,29 @@ func (s Site) checkOutside(dir string) error {
 // workPrefix begins the name of the directory, beside the archive, in which a backup is made.
 const workPrefix = ".site-backup-"
 
-func (s Site) writeBackup(ctx context.Context, room room, archive string) error {
+func (s Site) writeBackup(ctx context.Context, room room, to destination) (roomUsed uint64, _ error) {
 	datastep.RemoveProbes(s.Dir, s.ServedDir())
 	work, err := os.MkdirTemp(room.dir, workPrefix)
 	if err != nil {
-		return exit.With(exit.CantCreate, err)
+		return 0, exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(work)
 	gap, err := s.saveDatabases(ctx, work)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := s.saveConfiguration(ctx, filepath.Join(work, configurationDir)); err != nil {
-		return err
+		return 0, err
 	}
 	added := slices.DeleteFunc(slices.Clone(addedFiles), func(name string) bool { return !exists(filepath.Join(work, name)) })
 	names, err := contentOf(s.Dir)
 	if err != nil {
-		return err
+		return 0, err
+	}
+	// The name is chosen first, so that a command that is killed leaves no incomplete archive under the name of a complete one.
+	archive, defect := to.complete, s.defect(gap, names)
+	if defect != "" {
+		archive = to.incomplete
 	}
 	err = writeLarge(archive, func(w io.Writer) error {
 		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"--sparse", "-czf", "-", "-C", work}, added, []string{"-C", s.Dir, "--"}, names)...)
@@ -106,15 +119,23 @@ func (s Site) writeBackup(ctx context.Context, room room, archive string) error 
 		return cmp.Or(room.check(), err) // a small backup ends before the next periodic check
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
+	if defect != "" {
+		return 0, Incomplete{archive, defect}
+	}
+	return sizeOf(archive) + sizeOf(filepath.Join(work, dumpFile)) + sizeOf(filepath.Join(work, othersFile)), nil
+}
+
+// defect says why a restore would not get the whole site, or is "". gap is from [Site.saveDatabases], and names are the site's entries.
+func (s Site) defect(gap string, names []string) string {
 	if gap != "" {
-		return Incomplete{archive, "its database is incomplete, because " + gap + "; repair the site's database, or restore an earlier backup"}
+		return "its database is incomplete, because " + gap + "; repair the site's database, or restore an earlier backup"
 	}
 	if path := s.overlongPath(names); path != "" {
-		return Incomplete{archive, fmt.Sprintf("a restore leaves out paths of more than %d bytes; shorten the one that begins with %.200q", maxPath, path)}
+		return fmt.Sprintf("a restore leaves out paths of more than %d bytes; shorten the one that begins with %.200q", maxPath, path)
 	}
-	return nil
+	return ""
 }
 
 // maxPath is the longest path that is restored from a backup. The rest of PATH_MAX is for the directory it is unpacked in.
@@ -123,7 +144,7 @@ const maxPath = 3900
 // overlongPath returns a path below these entries of the site that exceeds maxPath, or "".
 func (s Site) overlongPath(names []string) (found string) {
 	for _, name := range names {
-		_ = filepath.WalkDir(s.path(name), func(path string, _ fs.DirEntry, _ error) error { // tar has reported what cannot be read
+		_ = filepath.WalkDir(s.path(name), func(path string, _ fs.DirEntry, _ error) error { // tar reports what cannot be read
 			if len(path)-len(s.Dir+"/") <= maxPath {
 				return nil
 			}

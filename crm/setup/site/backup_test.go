@@ -123,11 +123,11 @@ func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
 
 // backUpOn makes the scheduled backup of a day in March.
 func (w *world) backUpOn(day int, schedule sitebackup.Schedule) error {
-	now := time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC)
-	if _, err := w.AddGeneration(w.Context(), schedule, now); err != nil {
+	made, err := w.AddGeneration(w.Context(), schedule, time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC))
+	if err != nil {
 		return err
 	}
-	return Rotate(schedule, now)
+	return made.Rotate(schedule)
 }
 
 func TestOddFilesDoNotSpoilARestore(t *testing.T) {

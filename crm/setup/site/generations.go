@@ -16,8 +16,8 @@ import (
 	"systole/crm/view/sitebackup"
 )
 
-// This file makes the scheduled backups, which are called generations. It deletes an old one after a new one is on the disk,
-// or earlier if the new one needs its room, but never the latest. It only deletes files with exactly the name pattern of a generation.
+// This file makes the scheduled backups, which are called generations. It deletes an old one only after a new one is on the disk,
+// and only files with exactly the name pattern of a generation.
 
 // generation is the time layout of a scheduled backup's file name, in UTC.
 const generation = "site-20060102-150405.tar.gz"
@@ -38,57 +38,71 @@ func Generations(dir string) (archives []sitebackup.Archive) {
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		began, err := time.Parse(generation, e.Name())
-		if err == nil && e.Type().IsRegular() && sizeOf(path) > 0 {
-			archives = append(archives, sitebackup.Archive{Path: path, Time: began})
+		if err != nil || !e.Type().IsRegular() {
+			continue
+		}
+		if size := sizeOf(path); size > 0 {
+			archives = append(archives, sitebackup.Archive{Path: path, Time: began, Size: size})
 		}
 	}
 	return archives
 }
 
-// AddGeneration makes a backup in a schedule's directory.
-func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, now time.Time) (archive string, _ error) {
-	dir := schedule.Directory
-	if schedule.Remote && !IsRemote(dir) {
-		return "", exit.Errorf(exit.CantCreate, "the network file system with %s is not mounted on this machine; mount it", dir)
-	}
-	if err := s.checkOutside(dir); err != nil {
-		return "", err
-	}
-	if err := nofollow.MkdirAll(dir, 0o700); err != nil {
-		return "", exit.With(exit.CantCreate, err)
-	}
-	if err := sweep(dir); err != nil {
-		return "", err
-	}
-	var older []string
-	for _, a := range Generations(dir) {
-		older = append(older, a.Path)
-	}
-	archive = filepath.Join(dir, now.UTC().Format(generation))
-	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
-	reserve := scheduledReserve(dir)
-	err := s.backUpLeaving(ctx, archive, reserve)
-	for errors.Is(err, errNoRoom) && deletingMakesRoom(dir, older, reserve) {
-		s.Notify("Deleting " + older[0] + ", because the disk has no room for more backups.")
-		if err := os.Remove(older[0]); err != nil {
-			return "", err
-		}
-		older = older[1:]
-		err = s.backUpLeaving(ctx, archive, reserve)
-	}
-	if incomplete, is := errors.AsType[Incomplete](err); is {
-		incomplete.archive = filepath.Join(dir, incompleteArchive)
-		return "", errors.Join(incomplete, os.Rename(archive, incomplete.archive))
-	}
-	return archive, err
+// Generation is a scheduled backup that has just been made.
+type Generation struct {
+	Path     string
+	began    time.Time
+	roomUsed uint64 // the most bytes that it took while it was made
 }
 
-// Rotate deletes the generations that a schedule no longer keeps, after a backup that began at now.
-func Rotate(schedule sitebackup.Schedule, now time.Time) (err error) {
-	for _, archive := range schedule.Surplus(schedule.Days(Generations(schedule.Directory), now)) {
-		err = errors.Join(err, os.Remove(archive.Path))
+// AddGeneration makes a backup in a schedule's directory. It deletes no other.
+func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, now time.Time) (Generation, error) {
+	dir := schedule.Directory
+	if schedule.Remote && !IsRemote(dir) {
+		return Generation{}, exit.Errorf(exit.CantCreate, "the network file system with %s is not mounted on this machine; mount it", dir)
 	}
-	return err
+	if err := s.checkOutside(dir); err != nil {
+		return Generation{}, err
+	}
+	if err := nofollow.MkdirAll(dir, 0o700); err != nil {
+		return Generation{}, exit.With(exit.CantCreate, err)
+	}
+	if err := sweep(dir); err != nil {
+		return Generation{}, err
+	}
+	to := destination{
+		complete: filepath.Join(dir, now.UTC().Format(generation)), incomplete: filepath.Join(dir, incompleteArchive),
+		reserve: scheduledReserve(dir),
+	}
+	roomUsed, err := s.backUpTo(ctx, to)
+	return Generation{Path: to.complete, began: now, roomUsed: roomUsed}, err
+}
+
+// Rotate deletes the generations that a schedule no longer keeps, now that this one exists.
+func (g Generation) Rotate(schedule sitebackup.Schedule) error {
+	if err := syncDir(schedule.Directory); err != nil { // the new name must reach the disk before a deletion does
+		return err
+	}
+	free, _ := diskSpace(schedule.Directory)
+	needed := scheduledReserve(schedule.Directory) + g.roomUsed
+	shortfall := needed - min(free, needed)
+	var failures []error
+	for _, archive := range schedule.Surplus(schedule.Days(Generations(schedule.Directory), g.began), shortfall) {
+		failures = append(failures, os.Remove(archive.Path))
+	}
+	return errors.Join(failures...)
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.Sync(); !errors.Is(err, unix.EINVAL) { // some network file systems have no such call
+		return err
+	}
+	return nil
 }
 
 // scheduledReserve is the space that scheduled backups leave free: a tenth of the file system, up to 4 GiB. Nobody watches them, and
@@ -96,20 +110,6 @@ func Rotate(schedule sitebackup.Schedule, now time.Time) (err error) {
 func scheduledReserve(dir string) uint64 {
 	_, size := diskSpace(dir)
 	return max(reserve, min(size/10, 4<<30))
-}
-
-// deletingMakesRoom reports whether an archive as large as the latest one would fit if all others were deleted. If not, something else
-// has filled the disk, and the old backups would be lost for nothing. archives has the oldest first.
-func deletingMakesRoom(dir string, archives []string, reserve uint64) bool {
-	if len(archives) < 2 {
-		return false
-	}
-	free, _ := diskSpace(dir)
-	latest := len(archives) - 1
-	for _, archive := range archives[:latest] {
-		free += sizeOf(archive)
-	}
-	return free >= reserve+sizeOf(archives[latest])
 }
 
 func sizeOf(path string) uint64 {

@@ -47,16 +47,16 @@ func TestAnApplicationInstalledInPlace(t *testing.T) {
 	const user = "`wi;\nki`@localhost"
 	w.sql("CREATE DATABASE wiki; CREATE TABLE wiki.page SELECT 'text' body")
 	w.must(w.db.exec(ctx, "GRANT ALL ON wiki.* TO "+user+" IDENTIFIED BY 'p'"))
-	archive, err := w.AddGeneration(ctx, sitebackup.Schedule{Directory: t.TempDir()}, time.Now())
+	made, err := w.AddGeneration(ctx, sitebackup.Schedule{Directory: t.TempDir()}, time.Now())
 	w.must(err, w.db.exec(ctx, "DROP USER "+user), w.db.exec(ctx, "DROP DATABASE wiki"))
 	w.install(datastep.Placeholder)
-	w.must(w.Restore(ctx, archive))
+	w.must(w.Restore(ctx, made.Path))
 	w.hasWiki()
 
 	w.undoes(func() { w.must(w.bring("blog", config, tables)) })
 	w.hasWiki()
 	w.must(w.bring("blog", config, tables))
-	w.undoes(func() { w.must(w.Restore(ctx, archive)) })
+	w.undoes(func() { w.must(w.Restore(ctx, made.Path)) })
 	w.serves("blog")
 
 	w.sql("DROP DATABASE `my-blog`")

@@ -247,20 +247,25 @@ func TestScheduledBackupsLeaveRoom(t *testing.T) {
 	rand.Read(noise)
 	w.must(w.bring("blog", config, tables), os.WriteFile(w.path(ownDir, "video"), noise, 0o644))
 	add := func(day int) error {
-		_, err := w.AddGeneration(t.Context(), sitebackup.Schedule{Keep: 7, Directory: disk + "/site"}, time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC))
-		return err
+		return w.backUpOn(day, sitebackup.Schedule{Keep: 7, Directory: disk + "/site"})
 	}
 	check := func() {
 		t.Helper()
-		const want = "[- site-20260303-000000.tar.gz - site-20260304-000000.tar.gz - site-20260305-000000.tar.gz]"
+		const want = "[- site-20260304-000000.tar.gz - site-20260305-000000.tar.gz]"
 		if left, err := os.ReadDir(disk + "/site"); fmt.Sprint(left) != want {
 			t.Errorf("the directory has %v (%v), want %s", left, err, want)
 		}
 	}
 	w.must(add(1), add(2), add(3), add(4), add(5))
 	check()
-	w.must(os.WriteFile(disk+"/log", make([]byte, 10<<20), 0o644)) // deleting backups would not help now
+	w.must(os.WriteFile(disk+"/log", make([]byte, 4<<20), 0o644)) // deleting one backup would make room
 	w.refuses(add(6), "has no room for the backup")
+	check()
+	w.must(os.Remove(disk + "/log"))
+	for _, name := range []string{"second", "third", "fourth"} { // the site outgrows the disk
+		w.must(os.WriteFile(w.path(ownDir, name), noise, 0o644))
+	}
+	w.refuses(add(7), "has no room for the backup")
 	check()
 }
 

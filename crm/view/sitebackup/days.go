@@ -15,10 +15,18 @@ const retryAfter = time.Hour
 type Archive struct {
 	Path string
 	Time time.Time // when the backup began
+	Size uint64    // in bytes
 }
 
 // Day has the archives of one day, the oldest first. It has at least one.
 type Day []Archive
+
+func (d Day) size() (bytes uint64) {
+	for _, archive := range d {
+		bytes += archive.Size
+	}
+	return bytes
+}
 
 // Days groups archives by their day, the oldest first. An archive that a wrong clock has dated after now belongs to no day, so it
 // neither delays a backup, nor displaces one, nor is deleted.
@@ -66,14 +74,24 @@ func (s Schedule) Due(days []Day, node string, now time.Time) bool {
 	return newest.Before(s.startOfDay(now)) || newest.Before(s.Failed.Time)
 }
 
-// Surplus returns the archives that are no longer kept. Of each of the last days that have a backup, the first and the newest archive
-// stay. The first stays so that a backup which is made by hand after a mistake does not replace the one from before it.
-func (s Schedule) Surplus(days []Day) (surplus []Archive) {
-	for i, day := range days {
-		switch isExpired := s.Keep > 0 && len(days)-i > s.Keep; {
-		case isExpired:
-			surplus = append(surplus, day...)
-		case len(day) > 2:
+// Surplus returns the archives that are no longer kept, after a new one has been made. Of each of the last days that have a backup,
+// the first and the newest archive stay. The first stays so that a backup which is made by hand after a mistake does not replace the
+// one from before it.
+//
+// shortfall is how many bytes the disk lacks for the next backup. A new day then takes the place of the oldest one, if that makes
+// enough room. No more is given up, so a lack of space never reduces the number of days.
+func (s Schedule) Surplus(days []Day, shortfall uint64) (surplus []Archive) {
+	expired := 0
+	if s.Keep > 0 {
+		expired = max(0, len(days)-s.Keep)
+	}
+	hasNewDay := len(days) > 1 && len(days[len(days)-1]) == 1
+	if hasNewDay && 0 < shortfall && shortfall <= days[0].size() {
+		expired = max(expired, 1)
+	}
+	surplus = slices.Concat(days[:expired]...)
+	for _, day := range days[expired:] {
+		if len(day) > 2 {
 			surplus = append(surplus, day[1:len(day)-1]...)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // archivesAt returns archives that are named after their hours.
 func archivesAt(hours ...int) (archives []Archive) {
 	for _, h := range hours {
-		archives = append(archives, Archive{Path: fmt.Sprint(h), Time: hour(h)})
+		archives = append(archives, Archive{Path: fmt.Sprint(h), Time: hour(h), Size: 10})
 	}
 	return archives
 }
@@ -46,15 +46,24 @@ func TestDue(t *testing.T) {
 }
 
 func TestDaysAreKeptAndNotRuns(t *testing.T) {
-	for name, c := range map[string]struct{ archives, surplus []int }{
-		"one each day":           {[]int{3, 27, 51, 75}, []int{3}},
-		"many on one day":        {[]int{27, 51, 75, 76, 77, 78, 98}, []int{76, 77, 78}},
-		"a day goes as a whole":  {[]int{3, 26, 27, 51, 75}, []int{3, 26}},
-		"after a long gap":       {[]int{-900, -800, 75}, nil},
-		"dated by a wrong clock": {[]int{27, 51, 75, 200, 300, 400}, nil},
+	for name, c := range map[string]struct {
+		archives  []int
+		shortfall uint64
+		surplus   []int
+	}{
+		"one each day":                 {[]int{3, 27, 51, 75}, 0, []int{3}},
+		"many on one day":              {[]int{27, 51, 75, 76, 77, 78, 98}, 0, []int{76, 77, 78}},
+		"a day goes as a whole":        {[]int{3, 26, 27, 51, 75}, 0, []int{3, 26}},
+		"after a long gap":             {[]int{-900, -800, 75}, 0, nil},
+		"dated by a wrong clock":       {[]int{27, 51, 75, 200, 300, 400}, 0, nil},
+		"a small disk":                 {[]int{51, 75}, 10, []int{51}},
+		"a small disk, and one expiry": {[]int{3, 27, 51, 75}, 10, []int{3}},
+		"a small disk, and no new day": {[]int{51, 75, 76}, 10, nil},
+		"a small disk, and one backup": {[]int{75}, 10, nil},
+		"deleting would not help":      {[]int{27, 51, 75}, 11, nil},
 	} {
 		s := Schedule{Directory: "/b", At: hour(3), Keep: 3}
-		if got := s.Surplus(s.Days(archivesAt(c.archives...), hour(98))); !slices.Equal(got, archivesAt(c.surplus...)) {
+		if got := s.Surplus(s.Days(archivesAt(c.archives...), hour(98)), c.shortfall); !slices.Equal(got, archivesAt(c.surplus...)) {
 			t.Errorf("%s: the surplus is %v, want %v", name, got, c.surplus)
 		}
 	}
@@ -76,7 +85,7 @@ func TestOneBackupOnEachDayOfAYear(t *testing.T) {
 		}
 		made++
 		archives = append(archives, Archive{Time: now.UTC()})
-		archives = archives[len(s.Surplus(s.Days(archives, now))):]
+		archives = archives[len(s.Surplus(s.Days(archives, now), 0)):]
 		if made != now.YearDay() || len(archives) != min(made, s.Keep) {
 			t.Fatalf("at %v, %d backups were made, and %d are kept", now, made, len(archives))
 		}
