@@ -19,7 +19,7 @@ import (
 
 // This file converts a site that runs the distribution's WordPress package, or a backup of one, into an "own site": one
 // that has its own copy of WordPress on the shared storage. It also replaces that copy from another archive. The new
-// files are first staged in the directory "incoming", and then renamed into place.
+// files are first staged in the incoming directory, and then renamed into place.
 
 // agentSecrets is the file in which the wordpress agent keeps the salts that sign login cookies.
 const agentSecrets = "/run/systole-wordpress/wordpress.php"
@@ -161,6 +161,7 @@ func (s Site) placeCore(ctx context.Context, c Conversion) error {
 			}
 		}
 	}
+	unix.Sync() // the copies are on another disk, and must survive a power cut
 	for _, name := range names {
 		current := filepath.Join(tree, name)
 		discarded := filepath.Join(incomingDir, "replaced-"+name) // deleted with the incoming directory

@@ -18,8 +18,8 @@ import (
 	"systole/crm/setup/template/datastep"
 )
 
-// This file replaces the site's files and database, for an import or a restore. The new content is first copied to the directory
-// "incoming" and tested while the site runs. The web server is stopped during the swap, so visitors never see new files with the
+// This file replaces the site's files and database, for an import or a restore. The new content is first copied to the incoming
+// directory and tested while the site runs. The web server is stopped during the swap, so visitors never see new files with the
 // old database. What was replaced is kept in a directory named previous-*.
 
 // content is the source of an import or a restore.
@@ -158,7 +158,8 @@ func (s Site) stopAndSave(ctx context.Context, db server, replaced []string) (pr
 	}
 	if slices.Contains(existing, current.Database) {
 		if err := s.dump(ctx, current.Database, filepath.Join(previous, dumpFile)); err != nil {
-			return previous, fmt.Errorf("the present database cannot be saved: %w; if it is beyond repair, run DROP DATABASE %s first", err, current.Database)
+			return previous, fmt.Errorf("the present database cannot be saved: %w; fix that error. Only if the database is damaged, "+
+				"and you can do without all that it has, run DROP DATABASE %s", err, current.Database)
 		}
 	}
 	others := slices.DeleteFunc(existing, func(name string) bool { return name == current.Database || !slices.Contains(replaced, name) })

@@ -28,7 +28,7 @@ import (
 // are in othersFile. An application that was "installed in place", without an import, has no such record. All its
 // backup's databases are in othersFile, and the restore must work out which of them is the site's.
 //
-// [Site.replace] calls the steps in this order: fill unpacks the backup into the directory "incoming", plan chooses
+// [Site.replace] calls the steps in this order: fill unpacks the backup into the incoming directory, plan chooses
 // what to restore, and loadSite and loadRest load the dumps. Dumps are loaded as root and unchanged, because their
 // views and triggers may belong to any account, and use any database.
 

@@ -305,3 +305,18 @@ func TestARestoreTakesAnUnreadableDirectoryForData(t *testing.T) {
 		t.Errorf("it leaves %v alone, want %v", r.untouched, want)
 	}
 }
+
+// The owner may have uploaded the backup to a directory of the storage, and given it the most obvious name.
+func TestTheOwnersIncomingDirectoryIsKept(t *testing.T) {
+	w := newWorld(t)
+	archive, upload := w.TempDir()+"/backup", w.path("incoming", "upload")
+	w.must(w.bring("blog", config, tables), os.Mkdir(w.path("incoming"), 0o755), os.WriteFile(upload, nil, 0o644))
+	w.must(w.Backup(t.Context(), archive), w.Restore(t.Context(), archive))
+	if !exists(upload) {
+		t.Fatal("the restore has deleted the owner's file")
+	}
+	w.must(os.RemoveAll(w.path("incoming")), w.Restore(t.Context(), archive))
+	if !exists(upload) {
+		t.Error("the backup lacks the owner's file")
+	}
+}

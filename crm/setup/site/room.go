@@ -63,6 +63,7 @@ func (r room) during(ctx context.Context, work func(context.Context) error) erro
 
 // whileSpaceLasts cancels work that is about to fill the site's storage.
 func (s Site) whileSpaceLasts(ctx context.Context, work func(context.Context) error) error {
-	full := exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; delete %s*, or grow the disk", s.Dir, s.path(previousPrefix))
+	full := exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; grow the disk, "+
+		"or move %s* elsewhere, which has what earlier commands have replaced", s.Dir, s.path(previousPrefix))
 	return room{dir: s.Dir, reserve: reserve, full: full}.during(ctx, work)
 }

@@ -50,7 +50,7 @@ const (
 	configurationDir = "systole-configuration"   // the servers' files from /etc
 	unfinishedFile   = "systole-unfinished.json" // the databases that a restore has not finished loading
 	opcacheDir       = "opcache"
-	incomingDir      = "incoming" // new content, until it has been tested
+	incomingDir      = "systole-incoming" // new content, until it has been tested; it is deleted without a question
 	previousPrefix   = "previous-"
 )
 
