@@ -90,8 +90,8 @@ func Find(f Facts) []problem.Problem {
 		c.findFailedDrills()
 		c.findTemplateProblems()
 		c.findVotingProblems()
-		c.findFailedBackup()
 	}
+	c.findFailedBackup()
 	c.findRepeatedFencing()
 	c.findHiccups()
 	c.appendAllRun()

@@ -117,8 +117,11 @@ func unpreparedFarmNode(service catalog.Service, node string) problem.Problem {
 // findFailedBackup reports a scheduled backup of the web site that has failed or is overdue.
 func (c *finder) findFailedBackup() {
 	s := sitebackup.Read(c.s.Source)
-	p := problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
-		Handling: problem.NeedsPerson, Command: catalog.BackupCommand}
+	p := c.onActiveNode(problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
+		Handling: problem.NeedsPerson, Command: catalog.BackupCommand})
+	if c.cutOff && p.ActOn != c.Node { // only the active machine still learns of the backups
+		return
+	}
 	last := "The last good backup is from " + s.Saved.String()
 	if !s.HasSaved() {
 		last = "No backup has been made yet"
@@ -135,5 +138,5 @@ func (c *finder) findFailedBackup() {
 	default:
 		return
 	}
-	c.add(c.onActiveNode(p))
+	c.add(p)
 }

@@ -58,7 +58,8 @@ func TestTenDaysOfBackups(t *testing.T) {
 
 	t.Log("the standby takes over, and does not wait for the night")
 	first.PowerCut()
-	s.sh(second, "until crm cluster status | grep 'stonith_admin --confirm'; do sleep .2; done; sleep 2; crm -w -F node clearstate "+first.Name)
+	s.sh(second, `until crm status | grep UNCLEAN; do sleep .2; done
+		ln -sf $(command -v crm) /tmp/stonith_admin; /tmp/stonith_admin --confirm `+first.Name)
 	s.sh(second, "until test -e /run/systole-website/app; do sleep .2; done; crm site schedule --if-due")
 	s.keeps(second, "8")
 	for _, day := range []string{"9", "10"} {
