@@ -110,42 +110,66 @@ func sortNewestFirst(connections []table.Connection) {
 	})
 }
 
-// route is a way to a real server: a service, and its forwarding method. A message needs that method and the service's
-// firewall mark, but the kernel's list of connections shows neither.
+// route is a way to a real server: a service, and its forwarding method. A message needs that method, and the service's
+// firewall mark and persistence timeout, but the kernel's list of connections shows none of them.
 type route struct {
-	service table.Key
+	service table.Service
 	forward table.Forward
 }
 
-// routes has the routes to each real server, those of firewall marks last, because they match any connection.
+// routes has the routes to each real server. Those of the services that match more connections come later.
 type routes map[netip.Addr][]route
 
 func routesOf(services []table.Entry) routes {
 	all := routes{}
-	for _, hasMark := range []bool{false, true} { // two passes put the firewall marks last
-		for _, e := range services {
-			if e.IsMark() != hasMark {
-				continue
-			}
-			for _, server := range e.Servers {
-				all[server.Addr.Addr()] = append(all[server.Addr.Addr()], route{e.Key, server.Forward})
-			}
+	narrowestFirst := func(a, b table.Entry) int { return cmp.Compare(breadth(a.Key), breadth(b.Key)) }
+	for _, e := range slices.SortedStableFunc(slices.Values(services), narrowestFirst) {
+		for _, server := range e.Servers {
+			all[server.Addr.Addr()] = append(all[server.Addr.Addr()], route{e.Service, server.Forward})
 		}
 	}
 	return all
 }
 
+// breadth ranks a service by what it may match: one port, every port of an address, or any connection.
+func breadth(service table.Key) int {
+	switch {
+	case service.IsMark():
+		return 2
+	case service.Addr.Port() == 0:
+		return 1
+	}
+	return 0
+}
+
+func isTemplate(c table.Connection) bool { return c.Client.Port() == 0 }
+
 // carries reports whether a connection may have taken the route.
 func (r route) carries(c table.Connection, protocol table.Protocol) bool {
-	if isTemplateOfMark := protocol == 0; isTemplateOfMark { // it has the mark in place of the virtual address
-		return r.service.IsMark() && r.service.Mark == binary.BigEndian.Uint32(c.Virtual.Addr().AsSlice())
+	if isTemplate(c) {
+		return r.usesTemplate(c, protocol)
 	}
 	if r.service.IsMark() { // only the firewall knows which packets get the mark
 		return true
 	}
-	isAnyPort := r.service.Addr.Port() == 0 || c.Virtual.Port() == 0
-	portMatches := isAnyPort || r.service.Addr.Port() == c.Virtual.Port()
+	portMatches := r.service.Addr.Port() == 0 || r.service.Addr.Port() == c.Virtual.Port()
 	return r.service.Protocol == protocol && r.service.Addr.Addr() == c.Virtual.Addr() && portMatches
+}
+
+// usesTemplate reports whether the service looks this template up when its client returns.
+func (r route) usesTemplate(c table.Connection, protocol table.Protocol) bool {
+	if r.service.Persistent == 0 {
+		return false
+	}
+	if isTemplateOfMark := protocol == 0; isTemplateOfMark { // it has the mark in place of the virtual address
+		mark := binary.BigEndian.Uint32(c.Virtual.Addr().AsSlice())
+		return r.service.Key == table.MarkKey(mark, table.FamilyOf(c.Virtual.Addr()))
+	}
+	port := r.service.Addr.Port()
+	if port == ftpPort { // the template covers the data connections too
+		port = 0
+	}
+	return r.service.Protocol == protocol && netip.AddrPortFrom(r.service.Addr.Addr(), port) == c.Virtual
 }
 
 // states are the kernel's names of a connection's states, in the order of their numbers.
@@ -189,9 +213,13 @@ func (all routes) encode(c table.Connection) []byte {
 	r := candidates[i]
 	// The lowest bits of the flags are the forwarding method.
 	flags, state := uint32(r.forward), slices.Index(states[c.Protocol], c.State)
-	switch isTemplate := c.Client.Port() == 0; {
-	case isTemplate:
+	timeout := c.Expires + time.Second
+	switch {
+	case isTemplate(c):
 		flags, state = flags|flagTemplate, stateAssured
+		// The receiver restarts a template's timer with this value at each visit of the client, so the time that is left
+		// will not do. A connection gets the timeout of its state back with its next packet.
+		timeout = r.service.Persistent
 	case c.State != "ESTABLISHED":
 		flags |= flagInactive
 	}
@@ -205,7 +233,7 @@ func (all routes) encode(c table.Connection) []byte {
 	h := entryHeader{
 		IsIPv6: c.Client.Addr().Is6(), Protocol: uint8(protocol), Flags: flags, State: uint16(state),
 		ClientPort: c.Client.Port(), VirtualPort: c.Virtual.Port(), ServerPort: c.Server.Port(),
-		Mark: r.service.Mark, Seconds: uint32(c.Expires/time.Second) + 1,
+		Mark: r.service.Mark, Seconds: uint32(timeout / time.Second),
 	}
 	h.Size = uint16(binary.Size(h) + len(addresses))
 	entry, _ := binary.Append(nil, binary.BigEndian, h) // all fields have a fixed size

@@ -74,6 +74,7 @@ func TestLabIPVS(t *testing.T) {
 		{"upgraded", upgraded},
 		{"slow pages", slowPages},
 		{"survival", survival},
+		{"persistence", persistence},
 		{"ocf-tester", ocfTester},
 		{"benchmark", programming},
 	} {
