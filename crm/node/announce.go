@@ -13,6 +13,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/service/alerts"
+	"systole/crm/view/lists"
 )
 
 // This file is the loop of the problem monitor. Twice a second it finds the problems (problems.go), and announces those
@@ -25,7 +26,8 @@ import (
 //   - A problem that follows from the CIB (the cluster's configuration and status), such as a stopped service, is
 //     announced by the DC, the elected coordinator. Its SeenBy is empty.
 //
-// When the responsibility moves, the new node adopts the open problems, so that each has one beginning and one end.
+// In each round, a node compares its book with the history (reconcile). So when the responsibility moves, the new node
+// adopts the open problems, and an announcement that arrives late or never is corrected.
 
 const (
 	// announceEvery is the interval of the loop. A round in which nothing has changed costs next to nothing.
@@ -66,26 +68,24 @@ type monitorState struct {
 	evaluated cachedEvaluation
 	outages   lastOutages // when each service was last found to be down
 
+	recorded     []problem.Problem // the problems that are open in the journal
+	journalGrown <-chan struct{}   // is closed when recorded is outdated
+
 	slowness   []problem.Problem // of this machine; too costly to find in each round
 	slownessAt time.Time
 }
 
 // run announces problems until ctx is done.
 func (m *problemMonitor) run(ctx context.Context) {
-	journalGrown := m.adoptFromEarlierRun()
-	m.history.requeueUnloggedEnds()
 	state := &monitorState{role: roleFollower, outages: lastOutages{}}
+	m.readJournal(state)
 	for wake.Next(ctx, announceEvery) {
-		select {
-		case <-journalGrown:
-			journalGrown = m.adoptFromEarlierRun()
-		default:
-		}
 		m.overview.liveness.poll(ctx, m.lostNodes()) // probes whether their machines still answer
 		if contactMayReturn := m.overview.permit.RidesOut() || m.mode().RidingOut; contactMayReturn {
 			continue // raise no alert during the grace period after a loss of contact
 		}
 		m.updateResponsibility(state)
+		m.reconcile(state)
 		m.announce(ctx, state, m.collect(ctx, state))
 	}
 }
@@ -169,24 +169,17 @@ func isOutageOn(nodes []string, p problem.Problem) bool {
 	return p.Severity == problem.Critical && slices.Contains(nodes, p.SeenBy)
 }
 
-// updateResponsibility adopts the problems for which this node has become responsible, and drops those for which it no
-// longer is. The DC also announces the end of the outages on offline nodes, because those nodes cannot.
+// updateResponsibility drops the problems for which this node is no longer responsible. The DC also announces the end of
+// the outages on offline nodes, because those nodes cannot.
 func (m *problemMonitor) updateResponsibility(state *monitorState) {
-	if role := m.currentRole(); role != state.role {
-		if role == roleDC {
-			m.adopt(followsFromCIB)
-		} else if state.role == roleDC {
-			m.drop(followsFromCIB)
-		}
+	role := m.currentRole()
+	if role != state.role {
 		state.role, state.evaluated = role, cachedEvaluation{}
 	}
-	if absent := m.absentNodes(state.role); !slices.Equal(absent, state.absent) {
-		state.absent = absent
-		// Give back what was adopted from offline nodes, and adopt the outages of those that are offline now.
-		isFromOtherNode := func(p problem.Problem) bool { return !followsFromCIB(p) && p.SeenBy != m.name }
-		m.drop(isFromOtherNode)
-		m.adopt(func(p problem.Problem) bool { return isOutageOn(absent, p) })
-	}
+	state.absent = m.absentNodes(role)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.book.Forget(func(p problem.Problem) bool { return !m.announcesEndOf(p, role, state.absent) })
 }
 
 // absentNodes returns the offline nodes, if this one is the DC.
@@ -199,29 +192,33 @@ func (m *problemMonitor) absentNodes(role monitorRole) (nodes []string) {
 	return nodes
 }
 
-// adoptFromEarlierRun adopts the open problems that an earlier run of the daemon has announced. After a power cut or
-// with a full disk, this node's journal of events gets those only later. So call it again when the channel is closed.
-func (m *problemMonitor) adoptFromEarlierRun() (journalGrown <-chan struct{}) {
-	_, journalGrown = m.history.events.List(api.EventQuery{Last: 1}, nil) // only for the channel
-	isFromEarlierRun := func(p problem.Problem) bool { return p.SeenBy == m.name && !m.history.handled[p.ID()] }
-	m.adopt(isFromEarlierRun)
-	return journalGrown
+// reconcile compares the book with the open problems of the history for which this node is responsible, and corrects
+// the history. It sends no alerts, because those have their own record of what was delivered.
+func (m *problemMonitor) reconcile(state *monitorState) {
+	if !m.history.gateway.hasOwnWrites() {
+		return // the journal may lack this node's last announcement
+	}
+	m.history.events.CatchUp() // the journal may lag behind the log
+	select {
+	case <-state.journalGrown:
+		m.readJournal(state)
+	default:
+	}
+	isOwn := func(p problem.Problem) bool { return m.announcesEndOf(p, state.role, state.absent) }
+	recorded := m.withServices(lists.Filter(state.recorded, isOwn))
+	m.mu.Lock()
+	corrections := m.book.Reconcile(recorded)
+	m.mu.Unlock()
+	// The DC ends the outages of an offline node, so the two would correct each other for ever.
+	if len(corrections) > 0 && command.RecordOf(m.cib(), m.name).Online {
+		m.history.noteInJournal(corrections)
+	}
 }
 
-// adopt enters the selected open problems of the history into the book. It sends no alerts, because those have their
-// own record of what was delivered.
-func (m *problemMonitor) adopt(selected func(problem.Problem) bool) {
-	open := m.withServices(m.history.adoptAndRequeue(selected))
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.book.Adopt(open)
-}
-
-// drop removes the selected problems from the book, without announcing their end.
-func (m *problemMonitor) drop(selected func(problem.Problem) bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.book.Forget(selected)
+// readJournal fetches the open problems, which means a pass over all events.
+func (m *problemMonitor) readJournal(state *monitorState) {
+	_, state.journalGrown = m.history.events.List(api.EventQuery{Last: 1}, nil) // only for the channel
+	state.recorded = m.history.events.OpenProblems()
 }
 
 // noteQuorum records whether there is quorum. Normally the DC finds the silent nodes. Where none does, this node probes

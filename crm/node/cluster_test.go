@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/config/cib"
 	"systole/crm/consensus/lease"
 	"systole/crm/consensus/store"
@@ -61,6 +62,8 @@ type testNode struct {
 	wireSwitches
 	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
+
+	seen atomic.Pointer[problem.Problem] // a problem that only this machine sees; see announce_test.go
 
 	ledger          memoryLedger
 	alertsFail      atomic.Bool           // this machine does not reach the recipients
@@ -409,7 +412,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
-		Alerts: n.deliverAlert, AlertLedger: &n.ledger,
+		Alerts: n.deliverAlert, AlertLedger: &n.ledger, Problems: n.seenProblems,
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, SavedLease: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
 		FlushGuard: n.flushGuard, Deputy: n.note, Wire: testWire{n}, Events: n.journal,

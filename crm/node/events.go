@@ -41,8 +41,9 @@ type history struct {
 	pending *wake.Queue[command.Told] // the DC's events that wait for writePending
 
 	// Only the problem monitor's goroutine uses these.
-	notYetLogged []command.Told  // announcements of problems that may be only in this node's journal
-	handled      map[string]bool // by ID, the problems that this run of the daemon has announced or adopted
+	notYetLogged []command.Told // the newest announcements of problems that may be only in this node's journal
+	// mayBeAheadOfLog is true from the daemon's start, and from any time without the log, until the next commit.
+	mayBeAheadOfLog bool
 }
 
 // maxPendingEvents is how many events may wait for the log. If there are more, some are dropped.
@@ -83,54 +84,44 @@ func (h *history) tryCommit(ctx context.Context, batch []command.Told) bool {
 // recordProblemChanges announces problems that have begun, changed or ended: it records them as events. If the log
 // cannot take them, they go to this node's journal at once, and a later call commits them.
 func (h *history) recordProblemChanges(ctx context.Context, changes []problem.Problem, hasQuorum bool) {
-	var batch []command.Told
-	for _, p := range changes {
-		batch = append(batch, events.Announcement(p, time.Now()))
-		h.handled[p.ID()] = true
+	// A machine that has lost its peer commits only to its private copy of the CIB.
+	if hasLog := hasQuorum && !h.store.DC().Apart; hasLog {
+		all := slices.Concat(h.unloggedAnnouncements(), announcements(changes))
+		if len(all) == 0 || h.tryCommit(ctx, all) {
+			h.notYetLogged, h.mayBeAheadOfLog = nil, false
+			return
+		}
 	}
-	all := slices.Concat(h.notYetLogged, batch)
-	if len(all) > 0 && hasQuorum && h.tryCommit(ctx, all) {
-		h.notYetLogged = nil
+	h.mayBeAheadOfLog = true
+	h.noteInJournal(changes)
+}
+
+// noteInJournal records announcements after all that this node's journal has, and queues them for the log.
+func (h *history) noteInJournal(problems []problem.Problem) {
+	if len(problems) == 0 {
 		return
 	}
-	if len(batch) > 0 {
-		// The journal gives each event an ID, by which it recognizes the event when that comes again from the log.
-		inJournal := h.events.Note(batch)
-		h.notYetLogged = newestEvents(append(h.notYetLogged, inJournal...))
-	}
+	// The journal gives each event an ID, by which it recognizes the event when that comes again from the log.
+	all := append(h.notYetLogged, h.events.Note(announcements(problems))...)
+	h.notYetLogged = all[max(0, len(all)-maxPendingEvents):]
 }
 
-// newestEvents returns the last maxPendingEvents of a list.
-func newestEvents(all []command.Told) []command.Told { return all[max(0, len(all)-maxPendingEvents):] }
-
-// adoptAndRequeue is for a node that takes over problems which were announced before, by another node or by an earlier
-// run of the daemon. It returns the selected problems that are open according to the journal.
-//
-// It also queues those that this node has seen itself for the log again, and marks them as handled. The earlier run may
-// have announced them without quorum, and so only in the journal.
-func (h *history) adoptAndRequeue(selected func(problem.Problem) bool) (open []problem.Problem) {
-	h.events.CatchUp() // the journal may lag behind the log
-	for _, event := range h.events.Unresolved() {
-		p := *event.Problem
-		if !selected(p) {
-			continue
-		}
-		open = append(open, p)
-		if p.SeenBy == h.name {
-			h.notYetLogged = append(h.notYetLogged, event)
-			h.handled[p.ID()] = true
-		}
+func announcements(problems []problem.Problem) (reports []command.Told) {
+	for _, p := range problems {
+		reports = append(reports, events.Announcement(p, time.Now()))
 	}
-	return open
+	return reports
 }
 
-// requeueUnloggedEnds is called when the daemon starts. Suppose that a full disk was announced to all nodes, the disk
-// was cleaned while there was no DC, and the daemon was restarted. Then only this node's journal says that the problem
-// is over, and the other nodes would show it for ever. So such events are queued for the log again.
-func (h *history) requeueUnloggedEnds() {
-	const maxAge = 7 * 24 * time.Hour
-	endsOnlyInJournal := h.events.NotedEnds(h.name, time.Now().Add(-maxAge))
-	h.notYetLogged = append(h.notYetLogged, newestEvents(endsOnlyInJournal)...)
+// unloggedAnnouncements returns those that the other nodes may lack. The queue does not suffice, because it is limited,
+// and ends with the daemon. Suppose that a full disk was announced to all nodes, the disk was cleaned while there was no
+// DC, and the daemon was restarted. Then only this node's journal says that the problem is over.
+func (h *history) unloggedAnnouncements() []command.Told {
+	if !h.mayBeAheadOfLog {
+		return h.notYetLogged
+	}
+	const maxAgeOfEnds = 7 * 24 * time.Hour
+	return slices.Concat(h.notYetLogged, h.events.OffLogAnnouncements(time.Now().Add(-maxAgeOfEnds)))
 }
 
 const (

@@ -259,6 +259,9 @@ func (g *gateway) noteIndex(index uint64) {
 	}
 }
 
+// hasOwnWrites reports whether this node has applied every entry that was committed through it.
+func (g *gateway) hasOwnWrites() bool { return g.store.Snapshot().Index >= g.knownIndex.Load() }
+
 // awaitOwnWrites returns this node's copy of the CIB once it has every change that was committed through this node, so
 // that users read their own writes. After detect-within it returns the copy as it is.
 func (g *gateway) awaitOwnWrites(ctx context.Context) store.Snapshot {

@@ -279,7 +279,7 @@ func (n *Node) connectIntake(shared *sharedParts) {
 func (n *Node) connectHistoryAndFencing(shared *sharedParts) {
 	n.api.history = &history{
 		name: n.name, log: n.log, store: n.store, cib: n.cib,
-		events: shared.recorder, gateway: n.gateway, pending: wake.NewQueue[command.Told](), handled: map[string]bool{},
+		events: shared.recorder, gateway: n.gateway, pending: wake.NewQueue[command.Told](), mayBeAheadOfLog: true,
 	}
 	// Requests such as a fencing take long. So they get a client of their own, with no limit on its connections.
 	forSlowRequests := transport.RoundTripper(n.cfg.Fabric, transport.ProtoRPC)

@@ -43,7 +43,10 @@ func (p Problem) closeAfter() time.Duration {
 
 // Book turns the problems that one node detects into announcements for users. It announces a problem when it has lasted for a
 // while, when it worsens or stops being critical, and when it has ended. The zero value is an empty Book.
-type Book struct{ entries map[string]*entry }
+type Book struct {
+	entries map[string]*entry
+	ends    map[string]Problem // by ID, the last end that was announced; see Reconcile
+}
 
 // entry is the Book's state for one problem.
 type entry struct {
@@ -61,14 +64,42 @@ func (b *Book) Adopt(open []Problem) {
 	}
 }
 
+// Reconcile compares the Book with the problems that the history has open, and for which this node is responsible.
+// Announcements can reach the history late, twice or not at all, so the two may differ at any time.
+//
+// It adopts the problems that it has never heard of, so that [Book.Step] ends them unless they are still there. It
+// returns the announcements that the history needs again. Their recipients have had them already.
+func (b *Book) Reconcile(recorded []Problem) (corrections []Problem) {
+	open := map[string]Problem{}
+	for _, p := range recorded {
+		open[p.ID()] = p
+		end, hasEnded := b.ends[p.ID()]
+		switch e := b.entries[p.ID()]; {
+		case e != nil && e.announced != nil: // it is compared below
+		case hasEnded && end.Since.Equal(p.Since):
+			corrections = append(corrections, end)
+		default:
+			b.Adopt([]Problem{p})
+		}
+	}
+	for _, announced := range b.Announced() {
+		p, isOpen := open[announced.ID()]
+		if !isOpen || !p.Since.Equal(announced.Since) || p.urgency() != announced.urgency() {
+			corrections = append(corrections, announced)
+		}
+	}
+	return corrections
+}
+
 // Forget drops the selected problems without an announcement, because another node is now responsible for them.
 func (b *Book) Forget(which func(Problem) bool) {
 	maps.DeleteFunc(b.entries, func(_ string, e *entry) bool { return which(e.found) })
+	maps.DeleteFunc(b.ends, func(_ string, end Problem) bool { return which(end) })
 }
 
 func (b *Book) put(e *entry) {
 	if b.entries == nil {
-		b.entries = map[string]*entry{}
+		b.entries, b.ends = map[string]*entry{}, map[string]Problem{}
 	}
 	b.entries[e.found.ID()] = e
 }
@@ -99,6 +130,7 @@ func (b *Book) Step(found []Problem, now time.Time) (announcements []Problem) {
 			over := *e.announced
 			over.Until = e.absentSince
 			announcements = append(announcements, over)
+			b.ends[id] = over
 			delete(b.entries, id)
 		}
 	}

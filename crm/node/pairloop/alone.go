@@ -72,14 +72,17 @@ func (p *Loop) stopAll(ctx context.Context) {
 //
 // An incarnation is the number of a run of the daemon. A machine that is restored to run 5 may find that the peer has
 // already heard run 8. lostIncarnation is then 8, and is saved so that the next run gets a higher number. Otherwise it
-// is 0.
-func (p *Loop) discardLog(ctx context.Context, lostIncarnation uint64) {
+// is 0. fork is the result of readFork, or 0 if this machine has not gone alone.
+func (p *Loop) discardLog(ctx context.Context, lostIncarnation, fork uint64) {
 	p.retry(ctx, "discarding this machine's log", func() error {
 		err := errors.Join(
 			p.cfg.Store.SetNote(noteShared, 0), // no entry is on both disks any more
 			p.cfg.Store.SetNote(noteOutlived, lostIncarnation),
 			p.saveRollback(),
 		)
+		if err == nil && fork != 0 {
+			err = p.cfg.DetachEvents(fork)
+		}
 		if err != nil {
 			return err
 		}

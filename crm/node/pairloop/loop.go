@@ -65,6 +65,8 @@ type Config struct {
 	AwaitOff func(ctx context.Context, node string) bool
 	// SeenOn asks the fence devices once whether this machine is on.
 	SeenOn func(context.Context) bool
+	// DetachEvents keeps the events of the log entries after an index, because those entries are about to be discarded.
+	DetachEvents func(lastSharedIndex uint64) error
 
 	// These must not wait.
 	Post         func(controller.Event)           // hands an event to the controller

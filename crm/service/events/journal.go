@@ -1,6 +1,7 @@
 package events
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -53,6 +54,25 @@ func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late
 	close(j.more)
 	j.more = make(chan struct{})
 	return fresh, late
+}
+
+// renumberAfter moves the events of later log entries to the end of the entry at index, in their order. It returns all events.
+func (j *Journal) renumberAfter(index uint64) []api.HistoryEvent {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	previousID, firstToMove := fmt.Sprintf("%d.0", index), fmt.Sprintf("%d.0", index+1)
+	for i := range j.events {
+		e := &j.events[i]
+		if api.CompareEvents(e.ID, firstToMove) >= 0 {
+			j.bytes -= size(*e)
+			e.ID = offLogIDAfter(previousID, e.Time)
+			j.bytes += size(*e)
+		}
+		if api.CompareEvents(e.ID, previousID) > 0 {
+			previousID = e.ID
+		}
+	}
+	return slices.Clone(j.events)
 }
 
 // size estimates the memory that an event takes, in bytes.

@@ -3,7 +3,6 @@ package events
 import (
 	"systole/crm/api"
 	"systole/crm/api/problem"
-	"systole/crm/consensus/command"
 )
 
 // This file loads the stored events on first use, so that a restarted daemon does not delay its first heartbeat.
@@ -36,9 +35,6 @@ func (r *Recorder) List(q api.EventQuery, resources []string) ([]api.HistoryEven
 
 // Newest loads the stored events if necessary, and calls [Journal.Newest].
 func (r *Recorder) Newest() string { return r.journal().Newest() }
-
-// Unresolved loads the stored events if necessary, and calls [Journal.Unresolved].
-func (r *Recorder) Unresolved() []command.Told { return r.journal().Unresolved() }
 
 // OpenProblems loads the stored events if necessary, and calls [Journal.OpenProblems].
 func (r *Recorder) OpenProblems() []problem.Problem { return r.journal().OpenProblems() }

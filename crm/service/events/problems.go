@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,11 +41,12 @@ func fromReport(t command.Told) api.HistoryEvent {
 // newest event. When they are committed later, the IDs prevent duplicates.
 func (r *Recorder) Note(reports []command.Told) []command.Told {
 	r.CatchUp()
-	index, _, _ := strings.Cut(r.Newest(), ".")
+	previousID := cmp.Or(r.Newest(), "1.0") // the first entry of a log has no events
 	var noted []api.HistoryEvent
 	reports = slices.Clone(reports)
 	for i := range reports {
-		reports[i].ID = offLogID(cmp.Or(index, "1"), reports[i].Time.UnixMicro(), i) // index is "" in an empty journal
+		reports[i].ID = offLogIDAfter(previousID, reports[i].Time)
+		previousID = reports[i].ID
 		noted = append(noted, fromReport(reports[i]))
 		r.log.Log(context.Background(), levelOf(noted[i]), noted[i].Text, "event", noted[i].ID)
 	}
@@ -57,6 +59,17 @@ func offLogID(index any, micros int64, n int) string {
 	return fmt.Sprintf("%v.%d%03d", index, micros, n%1000)
 }
 
+// offLogIDAfter returns an ID that sorts after the given one, and before the events of the next log entry. That holds even
+// if the clock has been set back.
+func offLogIDAfter(previousID string, at time.Time) string {
+	index, position, _ := strings.Cut(previousID, ".")
+	if id := offLogID(index, at.UnixMicro(), 0); api.CompareEvents(id, previousID) > 0 {
+		return id
+	}
+	n, _ := strconv.ParseUint(position, 10, 64) // an invalid ID sorts before all others
+	return fmt.Sprintf("%s.%d", index, n+1)
+}
+
 // isOffLog reports whether an ID comes from offLogID: its second part is a time, and not the position in an entry.
 func isOffLog(id string) bool {
 	const longestPosition = 9
@@ -64,48 +77,41 @@ func isOffLog(id string) bool {
 	return len(second) > longestPosition
 }
 
-// Unresolved returns the last announcement of each problem that is not over, with its id.
-func (j *Journal) Unresolved() (open []command.Told) {
+// lastAnnouncements returns the last event of each problem, the newest first.
+func (j *Journal) lastAnnouncements() (last []api.HistoryEvent) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	seen := map[string]bool{}
 	for i := len(j.events) - 1; i >= 0; i-- {
-		e := &j.events[i]
-		if e.Problem == nil || seen[e.Problem.ID()] {
-			continue
-		}
-		seen[e.Problem.ID()] = true
-		if !e.Problem.Over() {
-			t := Announcement(*e.Problem, e.Time)
-			t.ID = e.ID
-			open = append(open, t)
+		if e := &j.events[i]; e.Problem != nil && !seen[e.Problem.ID()] {
+			seen[e.Problem.ID()] = true
+			last = append(last, *e)
 		}
 	}
-	return open
+	return last
 }
 
-// NotedEnds returns the ends of a node's problems that it has recorded with [Recorder.Note] since some time. Its daemon may have
-// ended before the log could take them.
-func (r *Recorder) NotedEnds(node string, since time.Time) (ends []command.Told) {
-	j := r.journal()
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, e := range j.events {
-		if p := e.Problem; p != nil && p.Over() && p.SeenBy == node && e.Time.After(since) && isOffLog(e.ID) {
-			t := Announcement(*p, e.Time)
-			t.ID = e.ID
-			ends = append(ends, t)
-		}
-	}
-	return ends
-}
-
-// OpenProblems returns the problems of [Journal.Unresolved].
+// OpenProblems returns the last announcement of each problem that is not over.
 func (j *Journal) OpenProblems() (open []problem.Problem) {
-	for _, t := range j.Unresolved() {
-		open = append(open, *t.Problem)
+	for _, e := range j.lastAnnouncements() {
+		if !e.Problem.Over() {
+			open = append(open, *e.Problem)
+		}
 	}
 	return open
+}
+
+// OffLogAnnouncements returns the last announcement of each problem, with its ID, if the other nodes may lack it because it
+// has no log entry of its own. It leaves out the problems that have ended before the given time.
+func (r *Recorder) OffLogAnnouncements(endedSince time.Time) (reports []command.Told) {
+	for _, e := range r.journal().lastAnnouncements() {
+		if isOffLog(e.ID) && (!e.Problem.Over() || e.Time.After(endedSince)) {
+			report := Announcement(*e.Problem, e.Time)
+			report.ID = e.ID
+			reports = append(reports, report)
+		}
+	}
+	return reports
 }
 
 // Departed returns the nodes whose last event is a clean shutdown. A node that has asked to be fenced is not among them.

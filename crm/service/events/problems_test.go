@@ -19,7 +19,7 @@ func TestNotedAndHandedIn(t *testing.T) {
 	NewRecorder(file, log).Note([]command.Told{Announcement(p, at)})
 
 	here, there := NewRecorder(file, log), NewRecorder(nil, log)
-	open := here.Unresolved()
+	open := here.OffLogAnnouncements(at)
 	if len(open) != 1 || open[0].Problem.ID() != "no-quorum@b" {
 		t.Fatalf("open after the restart: %+v", open)
 	}
@@ -51,10 +51,10 @@ func TestNotedEndOutlastsTheDaemon(t *testing.T) {
 	here.Note([]command.Told{Announcement(p, p.Until)})
 
 	here = NewRecorder(file, log)
-	if ends := here.NotedEnds("a", at); ends != nil {
-		t.Errorf("the ends of another node: %+v", ends)
+	if ends := here.OffLogAnnouncements(p.Until); ends != nil {
+		t.Errorf("ends that are too old: %+v", ends)
 	}
-	commit(8, here.NotedEnds("b", at))
+	commit(8, here.OffLogAnnouncements(at))
 	for _, r := range []*Recorder{here, there} {
 		if all, _ := r.List(api.EventQuery{}, nil); len(all) != 2 || r.OpenProblems() != nil {
 			t.Errorf("events %+v, open %v", all, r.OpenProblems())
@@ -74,5 +74,17 @@ func TestDeparted(t *testing.T) {
 		if got := r.Departed(); len(got) != tt.want {
 			t.Errorf("%+v: %v have left in good order", tt, got)
 		}
+	}
+}
+
+// A wrong clock is a problem too, and it ends when the clock is set back.
+func TestNotedEndFollowsItsOpeningWhateverTheClock(t *testing.T) {
+	at, r := time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC), NewRecorder(nil, slog.New(slog.DiscardHandler))
+	p := problem.Problem{Kind: problem.Machine, Subject: "clock", SeenBy: "b", Since: at}
+	r.Note([]command.Told{Announcement(p, at)})
+	p.Until = at.Add(-time.Hour)
+	r.Note([]command.Told{Announcement(p, p.Until)})
+	if open := r.OpenProblems(); open != nil {
+		t.Errorf("open: %+v", open)
 	}
 }

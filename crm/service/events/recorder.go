@@ -139,6 +139,20 @@ func (r *Recorder) Learn(events []api.HistoryEvent) {
 	r.record(events)
 }
 
+// DetachFromLog gives the events after a log index IDs that belong to no entry. Call it before the log is discarded. The
+// log that replaces it has other entries at those indexes, whose events would be taken for known ones, or sort before
+// the old ones.
+func (r *Recorder) DetachFromLog(lastSharedIndex uint64) error {
+	r.CatchUp()
+	r.work.Lock()
+	defer r.work.Unlock()
+	all := r.renumberAfter(lastSharedIndex)
+	if r.storage == nil {
+		return nil
+	}
+	return r.storage.Replace(all)
+}
+
 // record adds events to the journal and the storage, and returns the new ones. The caller holds r.work.
 func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	fresh, late := r.add(events)
