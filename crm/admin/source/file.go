@@ -98,13 +98,17 @@ func WriteFile(path string, doc []byte) error {
 	return nil
 }
 
-// overwrite rewrites a file in place. It truncates the file only after the new content is on disk.
+// overwrite rewrites a file in place. It touches the old content only when the file has room for the new, and truncates
+// the file only after the new content is on disk.
 func overwrite(path string, doc []byte) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := growFor(f, doc); err != nil {
+		return err
+	}
 	if _, err := f.Write(doc); err != nil {
 		return err
 	}
@@ -112,4 +116,19 @@ func overwrite(path string, doc []byte) (err error) {
 		return err
 	}
 	return f.Truncate(int64(len(doc)))
+}
+
+// growFor writes the part of doc that is beyond the end of f. If that fails, as on a full disk, f is as it was.
+func growFor(f *os.File, doc []byte) error {
+	info, err := f.Stat()
+	if err != nil || info.Size() >= int64(len(doc)) {
+		return err
+	}
+	if _, err = f.WriteAt(doc[info.Size():], info.Size()); err == nil {
+		err = f.Sync() // NFS reports a full disk only now
+	}
+	if err != nil {
+		return errors.Join(err, f.Truncate(info.Size()))
+	}
+	return nil
 }

@@ -1,9 +1,12 @@
 package source
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"systole/crm/api/exit"
@@ -43,5 +46,32 @@ func TestWriteFileNew(t *testing.T) {
 	}
 	if err := WriteFile(dir, []byte("x")); exit.Of(err) != exit.CantCreate {
 		t.Errorf("a directory: %v", err)
+	}
+}
+
+// A limit on the size of files stands in for a full disk.
+func TestWriteFileWithoutRoomKeepsTheOldText(t *testing.T) {
+	const old, room = "the only copy", 1 << 20
+	path := filepath.Join(t.TempDir(), "cib.xml")
+	var limit syscall.Rlimit
+	if err := errors.Join(os.WriteFile(path, []byte(old), 0o600), syscall.Getrlimit(syscall.RLIMIT_FSIZE, &limit)); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: room, Max: limit.Max}); err != nil {
+		t.Fatal(err)
+	}
+	writeErr := WriteFile(path, []byte(strings.Repeat("x", 2*room)))
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path); writeErr == nil || string(got) != old {
+		t.Errorf("after the error %v, the file has %d bytes, %.20q; %v", writeErr, len(got), got, err)
+	}
+	longer := old + ", and more"
+	if err := WriteFile(path, []byte(strings.ToUpper(longer))); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path); string(got) != strings.ToUpper(longer) {
+		t.Errorf("with room, the file has %q; %v", got, err)
 	}
 }
