@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -225,6 +226,11 @@ func cibImport(ctx context.Context, c *Call) error {
 		name = c.Args[1]
 	}
 	p := c.shadow(name)
+	isNamedByUser := len(c.Args) > 1
+	if old, err := os.ReadFile(p.Path); err == nil && !bytes.Equal(old, doc) && !isNamedByUser && !c.Force() {
+		return exit.Errorf(exit.Exists, "nothing was imported: the shadow CIB %q already exists, with other contents; "+
+			"add a name after the file: a new one, or %[1]s to replace that shadow", name)
+	}
 	if err := os.MkdirAll(filepath.Dir(p.Path), 0o750); err != nil {
 		return source.WithExitCode(err)
 	}

@@ -257,6 +257,9 @@ func importFile(c *Call, name string, format importer.Format) (importer.File, er
 }
 
 func anyImportFile(c *Call, name string, format importer.Format) (importer.File, error) {
+	if output, _ := c.Flags.GetString("output"); isSameFile(name, output) {
+		return importer.File{}, exit.Errorf(exit.Usage, "nothing was written: %s is an input of this import; give -o another file", name)
+	}
 	doc, err := c.ReadInput(name)
 	if name == "-" {
 		name = "standard input"
@@ -266,6 +269,12 @@ func anyImportFile(c *Call, name string, format importer.Format) (importer.File,
 		return importer.File{}, wrongFile(err)
 	}
 	return f, err
+}
+
+func isSameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 func wrongFile(err error) error {
