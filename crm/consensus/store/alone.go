@@ -185,13 +185,25 @@ func (s *Store) discardUnsaved() error {
 	return nil
 }
 
+// save writes a configuration to a new file, durably. It leaves no incomplete file, which would be reported as a saved one.
 func save(dir, configuration string) error {
 	f, err := os.CreateTemp(dir, discardedFiles)
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteString(configuration)
-	return errors.Join(err, f.Sync(), f.Close())
+	if err := errors.Join(err, f.Sync(), f.Close(), syncDir(dir)); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
 }
 
 // Discarded lists the files that Discard has saved, until somebody deletes them.

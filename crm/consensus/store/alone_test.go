@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,6 +127,12 @@ func TestDiscardOnDisk(t *testing.T) {
 		return s
 	}
 	s := open()
+	s.cfg.Dir += "/missing"
+	discardErr := s.Discard()
+	if isDue, err := readUint64(s.files.stable, keyDiscard); discardErr == nil || isDue != 0 || err != nil {
+		t.Fatalf("although the configuration cannot be saved: %v, and the flag is %d, %v", discardErr, isDue, err)
+	}
+	s.cfg.Dir = cfg.Dir
 	if err := errors.Join(s.SetNote("kept", 7), s.Discard()); err != nil {
 		t.Fatal(err)
 	}
@@ -140,5 +147,26 @@ func TestDiscardOnDisk(t *testing.T) {
 	}
 	if saved, err := os.ReadFile(s.Discarded()[0]); err != nil || !strings.Contains(string(saved), "<configuration>") {
 		t.Errorf("saved: %s, %v", saved, err)
+	}
+}
+
+// The pair repeats a failed Discard, and reports each file as a saved configuration. A limit on the size of files stands in
+// for a full disk.
+func TestFailedSaveLeavesNoFile(t *testing.T) {
+	const room = 16 << 20 // the limit also applies to the files of "go test"
+	dir := t.TempDir()
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: room, Max: limit.Max}); err != nil {
+		t.Fatal(err)
+	}
+	saveErr := save(dir, strings.Repeat("x", room+1))
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := os.ReadDir(dir); saveErr == nil || err != nil || len(left) > 0 {
+		t.Errorf("after the error %v, the directory has %v; %v", saveErr, left, err)
 	}
 }
