@@ -73,6 +73,20 @@ func TestVaultSurvives(t *testing.T) {
 	}
 }
 
+// A file that these keys do not open may be the only copy of secrets that other keys do.
+func TestEveryUnreadableVaultIsKept(t *testing.T) {
+	dir := t.TempDir()
+	for n := range byte(3) {
+		v, _ := open(t, dir, key(n))
+		if _, err := v.put(db, []byte("tell no one"), false, "a", time.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kept, _ := filepath.Glob(filepath.Join(dir, "vault.unreadable*")); len(kept) != 2 {
+		t.Errorf("kept %q, want two files", kept)
+	}
+}
+
 func TestSealedFilesDiffer(t *testing.T) {
 	entries := []Entry{{Key: db, Value: []byte("x"), Version: 1, Writer: "a"}}
 	one, err1 := seal(entries, key(1))

@@ -69,13 +69,24 @@ func Open(dir string, keys [][]byte) (v *Vault, discarded error, err error) {
 		v.all, _, err = v.all.merge(entries)
 	}
 	if err != nil {
-		aside := v.path + ".unreadable"
+		aside := unusedName(v.path + ".unreadable") // an earlier such file may have secrets that this one lacks
 		if err := os.Rename(v.path, aside); err != nil {
 			return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 		}
 		return v, fmt.Errorf("%s cannot be used (%w): it was renamed to %s, and the secrets will be fetched from the other nodes", v.path, err, aside), nil
 	}
 	return v, nil, nil
+}
+
+// unusedName returns path, with a number appended if that file exists.
+func unusedName(path string) string {
+	name := path
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(name); err != nil {
+			return name
+		}
+		name = fmt.Sprintf("%s.%d", path, n)
+	}
 }
 
 // Read is like [Open], but changes nothing on the disk. The vault is empty if its file cannot be used.
