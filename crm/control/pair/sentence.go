@@ -72,7 +72,7 @@ func (r Report) sentenceFormat() string {
 const (
 	refusesChanges = "%[1]s refuses configuration changes."
 	confirmAdvice  = `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
-	joinAgain      = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
+	joinAgain      = "To use this machine again, stop systoled, move the contents of the cluster directory elsewhere, and join with a new token."
 )
 
 // outlookFormat says what a failure would do to a healthy pair.

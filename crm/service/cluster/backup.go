@@ -218,7 +218,8 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	}
 	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
-		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: empty its cluster directory, then join it to the cluster using a new token.", n))
+		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: move the contents of its cluster directory elsewhere, "+
+			"then join it using a new token. Keep those files, because they may have changes and secrets that the backup lacks.", n))
 	}
 	for _, command := range siteCommands {
 		report.Done = append(report.Done, "Once all machines have joined, run on one of them: "+command)

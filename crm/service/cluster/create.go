@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -139,11 +140,23 @@ func makeDir(path string) (*Dir, error) {
 			return nil, refuse(api.CodeExists, "%s contains cluster data but no node identity. The data was left untouched, because it may be the only copy of a cluster's CIB. To continue, move %s out of the way", path, d.StorePath())
 		}
 	}
+	if err := d.rescueSavedConfigurations(); err != nil {
+		return nil, fmt.Errorf("cannot keep a configuration that this node has saved in its previous cluster: %w", err)
+	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {
 		return nil, fmt.Errorf("cannot remove the store left over from this node's previous cluster: %w", err)
 	}
 	// An interrupted restore may also have left some of these files.
 	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileFormPeer, fileTokens, fileLeft)
+}
+
+// rescueSavedConfigurations moves the files of store.Discard out of the store. They have changes that no other node has had.
+func (d *Dir) rescueSavedConfigurations() error {
+	names, err := fs.Glob(os.DirFS(d.StorePath()), "overruled-*.xml")
+	for _, name := range names {
+		err = errors.Join(err, os.Rename(filepath.Join(d.StorePath(), name), d.file(name)), d.sync())
+	}
+	return err
 }
 
 // howToLeave returns the remedy for a node that is in the wrong cluster.

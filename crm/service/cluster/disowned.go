@@ -17,7 +17,7 @@ func (s *Server) probeMembership(ctx context.Context) {
 	defer cancel()
 	s.eachPeer(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
 		if _, err := askPeer(ctx, s, m.Name, helloRoute, struct{}{}); errors.Is(err, transport.ErrDisowned) && !s.disowned.Swap(true) {
-			s.o.Log.Error("this node is no longer a member of the cluster, and cannot rejoin with its old data: stop systoled, empty the cluster directory, and join again",
+			s.o.Log.Error("this node is no longer a member of the cluster, and cannot rejoin with its old data: stop systoled, move the contents of the cluster directory elsewhere, and join again",
 				"peer", m.Name, "err", errors.Join(err, s.reload()))
 		}
 	})

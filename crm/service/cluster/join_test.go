@@ -224,7 +224,7 @@ func TestLeaveBeforeEntering(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	_, err := a.server.leave(ctx, struct{}{})
-	wantRefusal(t, err, api.CodeNoDC, "delete "+a.dir.Path(), "crm cluster remove n1")
+	wantRefusal(t, err, api.CodeNoDC, "move the contents of "+a.dir.Path(), "crm cluster remove n1")
 }
 
 func TestEnterWaitsForADC(t *testing.T) {

@@ -130,7 +130,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	self := s.o.Dir.Identity()
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
-		return Report{}, refuse(api.CodeNoDC, "%v. If this node cannot finish joining, stop systoled and delete %s. Before you try to join again, run \"crm cluster remove %s\" on one of the cluster's nodes", err, s.o.Dir.Path(), self.Node)
+		return Report{}, refuse(api.CodeNoDC, "%v. If this node cannot finish joining, stop systoled and move the contents of %s elsewhere. Before you try to join again, run \"crm cluster remove %s\" on one of the cluster's nodes", err, s.o.Dir.Path(), self.Node)
 	}
 	if len(members) < 2 {
 		return Report{}, refuse(api.CodeUnsafe, "node %s is the last node of cluster %s: to dissolve the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())

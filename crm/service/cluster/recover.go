@@ -85,7 +85,8 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		"Start the daemon: systemctl start systoled. The resources of a lost node will start here when one of these conditions is met: the node has been fenced, it has had time to stop its resources, or you have confirmed that it is off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {
-		done = append(done, fmt.Sprintf("Node %s must not be started with its old data: empty its cluster directory, then join it again with a new token.", n))
+		done = append(done, fmt.Sprintf("Node %s must not be started with its old data: move the contents of its cluster directory elsewhere, "+
+			"then join it again with a new token. Keep those files, because they may have changes and secrets that this node lacks.", n))
 	}
 	return Report{Done: done}, nil
 }

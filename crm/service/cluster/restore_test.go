@@ -41,7 +41,8 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 must rejoin the cluster") {
+	// n1 was only stopped, so it may have a newer configuration than the backup, and the only copy of the secrets.
+	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 must rejoin the cluster: move the contents") {
 		t.Errorf("report: %q", report.Done)
 	}
 	d, err := OpenDir(path)
@@ -172,8 +173,9 @@ func TestRecover(t *testing.T) {
 	a.stop()
 	servers := w.list()
 	rebuilt := 0
-	try := func(lost ...string) error {
-		_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: lost, User: "tester", Now: w.now(),
+	var report Report
+	try := func(lost ...string) (err error) {
+		report, err = Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: lost, User: "tester", Now: w.now(),
 			Servers: func() ([]Member, error) { return servers, nil },
 			Rebuild: func() error {
 				rebuilt++
@@ -197,6 +199,9 @@ func TestRecover(t *testing.T) {
 	}
 	if rebuilt != 1 {
 		t.Errorf("rebuilt %d times", rebuilt)
+	}
+	if advice := report.Done[len(report.Done)-1]; !strings.Contains(advice, "move the contents") { // n3 may have the last changes
+		t.Errorf("the advice for a lost node: %s", advice)
 	}
 	d, err := OpenDir(a.dir.Path())
 	if err != nil {

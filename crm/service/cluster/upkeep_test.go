@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -298,7 +299,11 @@ func TestLeave(t *testing.T) {
 			t.Errorf("%s is still there", name)
 		}
 	}
+	const saved = "overruled-1.xml" // changes that only this node has had
 	if err := os.Mkdir(a.dir.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(a.dir.StorePath(), saved), []byte("<cib/>"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	a.stop()
@@ -307,6 +312,9 @@ func TestLeave(t *testing.T) {
 	}
 	if _, err := os.Stat(a.dir.StorePath()); err == nil {
 		t.Error("the store of the former membership is still there")
+	}
+	if text, err := os.ReadFile(a.dir.file(saved)); string(text) != "<cib/>" {
+		t.Errorf("the configuration that n1 had saved: %q, %v", text, err)
 	}
 	wantAllConnected(t, b, c)
 }
