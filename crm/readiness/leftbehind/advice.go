@@ -60,8 +60,9 @@ func Judge(service readiness.DataService, node string, r Report) readiness.Findi
 		for _, twin := range r.Twins {
 			dirs = append(dirs, twin[:]...)
 		}
-		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
-			"directories. If each machine needs its own, %s.", FixName, exceptRemedy(service, dirs))
+		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and move the other "+
+			"directories elsewhere; keep them, because they have what the service has written on the other machines. "+
+			"If each machine needs its own, %s.", FixName, exceptRemedy(service, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
 	case len(r.Traces) > 0: // the service has certainly written to a local disk
 		f.Remedy, f.Command = addRemedy(service, node, r.Traces)

@@ -81,3 +81,12 @@ func TestGuessIsNoProblem(t *testing.T) {
 		t.Errorf("got %+v", f)
 	}
 }
+
+// After a failover, each twin has writes that the other lacks.
+func TestNoTwinIsToBeDeleted(t *testing.T) {
+	twin := Twin{"/var/lib/rabbitmq/rabbit@a", "/var/lib/rabbitmq/rabbit@b"}
+	remedy := Judge(readiness.DataService{Name: "queue"}, "b", Report{Twins: []Twin{twin}}).Remedy
+	if strings.Contains(remedy, "delete") || !strings.Contains(remedy, "keep") {
+		t.Errorf("the remedy is: %s", remedy)
+	}
+}
