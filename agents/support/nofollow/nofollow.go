@@ -145,6 +145,15 @@ func Replace(path string, text []byte, perm fs.FileMode) error {
 	})
 }
 
+// SyncDir makes the names in a directory durable.
+func SyncDir(path string) error {
+	dir, err := Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
 // Remove is like [os.Remove].
 func Remove(path string) error { return inParent(path, (*os.Root).Remove) }
 

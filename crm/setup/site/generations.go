@@ -80,7 +80,8 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 
 // Rotate deletes the generations that a schedule no longer keeps, now that this one exists.
 func (g Generation) Rotate(schedule sitebackup.Schedule) error {
-	if err := syncDir(schedule.Directory); err != nil { // the new name must reach the disk before a deletion does
+	// The new name must reach the disk before a deletion does. Some network file systems have no such call, and answer EINVAL.
+	if err := nofollow.SyncDir(schedule.Directory); err != nil && !errors.Is(err, unix.EINVAL) {
 		return err
 	}
 	free, _ := diskSpace(schedule.Directory)
@@ -91,18 +92,6 @@ func (g Generation) Rotate(schedule sitebackup.Schedule) error {
 		failures = append(failures, os.Remove(archive.Path))
 	}
 	return errors.Join(failures...)
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	if err := dir.Sync(); !errors.Is(err, unix.EINVAL) { // some network file systems have no such call
-		return err
-	}
-	return nil
 }
 
 // scheduledReserve is the space that scheduled backups leave free: a tenth of the file system, up to 4 GiB. Nobody watches them, and

@@ -33,7 +33,7 @@ func write(name string, f file) error {
 	if err := errors.Join(replace(dir, filepath.Base(name), f), dir.RemoveAll(tempName)); err != nil {
 		return fmt.Errorf("cannot write %s: %w", name, err)
 	}
-	return syncDir(dir.Name())
+	return nofollow.SyncDir(dir.Name())
 }
 
 // replace renames the new version into place. It may leave the old version under the name [tempName].
@@ -125,14 +125,5 @@ func makePrivate(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(dir))
-}
-
-func syncDir(name string) error {
-	dir, err := nofollow.Open(name)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return nofollow.SyncDir(filepath.Dir(dir))
 }
