@@ -82,15 +82,16 @@ func backUpIfDue(ctx context.Context, c *shell.Call, schedule sitebackup.Schedul
 		return err
 	}
 	days := daysIn(c, schedule)
-	if schedule.Due(days, node, c.Now().Local()) {
-		if err := onSite(runScheduledBackup)(ctx, c); !errors.Is(err, site.ErrNotActive) {
-			return err
-		}
-		return nil
-	}
-	// The CIB may lack a backup, as after a rollback of the configuration, or after a crash before it was recorded.
+	// The CIB may lack a backup, as after a crash before it was recorded. If it cannot be corrected, the next backup is still made.
+	var recordErr error
 	if newest := sitebackup.Newest(days); schedule.IsBehind(newest.Time) {
-		return record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: newest.Time, Node: node, Detail: newest.Path})
+		recordErr = record(ctx, c, sitebackup.Saved, sitebackup.Attempt{Time: newest.Time, Node: node, Detail: newest.Path})
+	}
+	if !schedule.Due(days, node, c.Now().Local()) {
+		return recordErr
+	}
+	if err := onSite(runScheduledBackup)(ctx, c); !errors.Is(err, site.ErrNotActive) {
+		return err
 	}
 	return nil
 }

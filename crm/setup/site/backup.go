@@ -124,7 +124,7 @@ func (s Site) writeBackup(ctx context.Context, room room, to destination) (roomU
 	if defect != "" {
 		return 0, Incomplete{archive, defect}
 	}
-	return sizeOf(archive) + sizeOf(filepath.Join(work, dumpFile)) + sizeOf(filepath.Join(work, othersFile)), nil
+	return diskUsage(archive) + diskUsage(work), nil
 }
 
 // defect says why a restore would not get the whole site, or is "". gap is from [Site.saveDatabases], and names are the site's entries.

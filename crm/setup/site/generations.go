@@ -36,13 +36,12 @@ func IsRemote(dir string) bool {
 func Generations(dir string) (archives []sitebackup.Archive) {
 	entries, _ := os.ReadDir(dir) // the next backup reports the error
 	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
 		began, err := time.Parse(generation, e.Name())
-		if err != nil || !e.Type().IsRegular() {
+		if err != nil {
 			continue
 		}
-		if size := sizeOf(path); size > 0 {
-			archives = append(archives, sitebackup.Archive{Path: path, Time: began, Size: size})
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+			archives = append(archives, sitebackup.Archive{Path: filepath.Join(dir, e.Name()), Time: began, Size: uint64(info.Size())})
 		}
 	}
 	return archives
@@ -85,7 +84,8 @@ func (g Generation) Rotate(schedule sitebackup.Schedule) error {
 		return err
 	}
 	free, _ := diskSpace(schedule.Directory)
-	needed := scheduledReserve(schedule.Directory) + g.roomUsed
+	growth := g.roomUsed / 10
+	needed := scheduledReserve(schedule.Directory) + g.roomUsed + growth
 	shortfall := needed - min(free, needed)
 	var failures []error
 	for _, archive := range schedule.Surplus(schedule.Days(Generations(schedule.Directory), g.began), shortfall) {
@@ -99,14 +99,6 @@ func (g Generation) Rotate(schedule sitebackup.Schedule) error {
 func scheduledReserve(dir string) uint64 {
 	_, size := diskSpace(dir)
 	return max(reserve, min(size/10, 4<<30))
-}
-
-func sizeOf(path string) uint64 {
-	info, err := os.Lstat(path)
-	if err != nil {
-		return 0
-	}
-	return uint64(info.Size())
 }
 
 // sweep removes what killed backups have left in a directory.

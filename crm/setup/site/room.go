@@ -3,6 +3,8 @@ package site
 import (
 	"cmp"
 	"context"
+	"io/fs"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,6 +35,18 @@ func diskSpace(dir string) (free, size uint64) {
 		return 0, 0
 	}
 	return disk.Bavail * uint64(disk.Bsize), disk.Blocks * uint64(disk.Bsize)
+}
+
+// diskUsage returns the bytes that a file or a tree takes on its disk, as du does. It leaves out what cannot be read.
+func diskUsage(path string) (bytes uint64) {
+	_ = filepath.WalkDir(path, func(path string, _ fs.DirEntry, _ error) error {
+		var file unix.Stat_t
+		if unix.Lstat(path, &file) == nil {
+			bytes += uint64(file.Blocks) * 512
+		}
+		return nil
+	})
+	return bytes
 }
 
 // check returns r.full if less than the reserve is free. It passes if the free space is not known.

@@ -21,13 +21,6 @@ type Archive struct {
 // Day has the archives of one day, the oldest first. It has at least one.
 type Day []Archive
 
-func (d Day) size() (bytes uint64) {
-	for _, archive := range d {
-		bytes += archive.Size
-	}
-	return bytes
-}
-
 // Days groups archives by their day, the oldest first. An archive that a wrong clock has dated after now belongs to no day, so it
 // neither delays a backup, nor displaces one, nor is deleted.
 func (s Schedule) Days(archives []Archive, now time.Time) (days []Day) {
@@ -78,22 +71,47 @@ func (s Schedule) Due(days []Day, node string, now time.Time) bool {
 // the first and the newest archive stay. The first stays so that a backup which is made by hand after a mistake does not replace the
 // one from before it.
 //
-// shortfall is how many bytes the disk lacks for the next backup. A new day then takes the place of the oldest one, if that makes
-// enough room. No more is given up, so a lack of space never reduces the number of days.
+// shortfall is how many bytes the disk lacks for the next backup; see [makeRoom].
 func (s Schedule) Surplus(days []Day, shortfall uint64) (surplus []Archive) {
-	expired := 0
-	if s.Keep > 0 {
-		expired = max(0, len(days)-s.Keep)
+	if s.Keep > 0 && len(days) > s.Keep {
+		expired := len(days) - s.Keep
+		surplus, days = slices.Concat(days[:expired]...), days[expired:]
 	}
-	hasNewDay := len(days) > 1 && len(days[len(days)-1]) == 1
-	if hasNewDay && 0 < shortfall && shortfall <= days[0].size() {
-		expired = max(expired, 1)
-	}
-	surplus = slices.Concat(days[:expired]...)
-	for _, day := range days[expired:] {
+	for _, day := range days {
 		if len(day) > 2 {
 			surplus = append(surplus, day[1:len(day)-1]...)
 		}
 	}
+	for _, archive := range surplus {
+		shortfall -= min(shortfall, archive.Size)
+	}
+	if shortfall > 0 {
+		surplus = append(surplus, makeRoom(days, shortfall)...)
+	}
 	return surplus
+}
+
+// maxEarlyDeletions is how many archives may go before their time after one backup: one for the new archive, and one for the site's growth.
+const maxEarlyDeletions = 2
+
+// makeRoom returns the archives whose deletion frees some bytes: first those whose day has a newer one, and then the oldest days.
+// It returns none if that would take too many. The next backup then fails, and the owner decides.
+func makeRoom(days []Day, bytes uint64) []Archive {
+	var superseded, earlierDays []Archive
+	for i, day := range days {
+		if len(day) > 1 {
+			superseded = append(superseded, day[0])
+		}
+		if i < len(days)-1 {
+			earlierDays = append(earlierDays, day[len(day)-1])
+		}
+	}
+	candidates := slices.Concat(superseded, earlierDays)
+	var freed uint64
+	for i, archive := range candidates[:min(len(candidates), maxEarlyDeletions)] {
+		if freed += archive.Size; freed >= bytes {
+			return candidates[:i+1]
+		}
+	}
+	return nil
 }

@@ -51,16 +51,17 @@ func TestDaysAreKeptAndNotRuns(t *testing.T) {
 		shortfall uint64
 		surplus   []int
 	}{
-		"one each day":                 {[]int{3, 27, 51, 75}, 0, []int{3}},
-		"many on one day":              {[]int{27, 51, 75, 76, 77, 78, 98}, 0, []int{76, 77, 78}},
-		"a day goes as a whole":        {[]int{3, 26, 27, 51, 75}, 0, []int{3, 26}},
-		"after a long gap":             {[]int{-900, -800, 75}, 0, nil},
-		"dated by a wrong clock":       {[]int{27, 51, 75, 200, 300, 400}, 0, nil},
-		"a small disk":                 {[]int{51, 75}, 10, []int{51}},
-		"a small disk, and one expiry": {[]int{3, 27, 51, 75}, 10, []int{3}},
-		"a small disk, and no new day": {[]int{51, 75, 76}, 10, nil},
-		"a small disk, and one backup": {[]int{75}, 10, nil},
-		"deleting would not help":      {[]int{27, 51, 75}, 11, nil},
+		"one each day":                   {[]int{3, 27, 51, 75}, 0, []int{3}},
+		"many on one day":                {[]int{27, 51, 75, 76, 77, 78, 98}, 0, []int{76, 77, 78}},
+		"a day goes as a whole":          {[]int{3, 26, 27, 51, 75}, 0, []int{3, 26}},
+		"after a long gap":               {[]int{-900, -800, 75}, 0, nil},
+		"dated by a wrong clock":         {[]int{27, 51, 75, 200, 300, 400}, 0, nil},
+		"a small disk":                   {[]int{51, 75}, 10, []int{51}},
+		"a small disk, and one expiry":   {[]int{3, 27, 51, 75}, 10, []int{3}},
+		"a small disk, and a manual run": {[]int{51, 75, 76}, 10, []int{75}},
+		"a small disk, and growth":       {[]int{27, 51, 75}, 11, []int{27, 51}},
+		"a small disk, and one backup":   {[]int{75}, 10, nil},
+		"deleting would cost too much":   {[]int{27, 28, 51, 75}, 21, nil},
 	} {
 		s := Schedule{Directory: "/b", At: hour(3), Keep: 3}
 		if got := s.Surplus(s.Days(archivesAt(c.archives...), hour(98)), c.shortfall); !slices.Equal(got, archivesAt(c.surplus...)) {
