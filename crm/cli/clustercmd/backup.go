@@ -15,9 +15,11 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
+	"systole/crm/control/catalog"
 	"systole/crm/service/cluster"
 	"systole/crm/service/inspect"
 	"systole/crm/service/secret"
+	"systole/crm/setup/template/form"
 )
 
 // clusterBackup writes the configuration, the events and, given a passphrase, the encrypted secrets to a new file.
@@ -89,6 +91,15 @@ func passphrase(ctx context.Context, c *shell.Call) (cluster.Secret, error) {
 	return b, nil
 }
 
+// preparedSites returns the values with which crm template has prepared this machine, by the key of each site.
+func preparedSites() map[string]catalog.Stored {
+	sites := map[string]catalog.Stored{}
+	for key, saved := range inspect.SavedSites() {
+		sites[key] = catalog.Stored{Values: form.Read(saved.Text)}
+	}
+	return sites
+}
+
 func clusterRestore(ctx context.Context, c *shell.Call) error {
 	cfg, err := daemonConf(c)
 	if err != nil {
@@ -117,7 +128,7 @@ func clusterRestore(ctx context.Context, c *shell.Call) error {
 		in = f
 	}
 	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: cmp.Or(node, cfg.NodeName), User: currentUser(), Now: c.Now(),
-		Passphrase: key, NoSecrets: noSecrets, Force: c.Force(), PreparedFor: inspect.LocalSites(),
+		Passphrase: key, NoSecrets: noSecrets, Force: c.Force(), PreparedFor: preparedSites(),
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
 	return printReport(c, report, err)
 }

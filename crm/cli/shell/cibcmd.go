@@ -156,6 +156,7 @@ func cibCommit(ctx context.Context, c *Call) error {
 		edit: func(root *cib.Element) (*cib.Element, error) {
 			return withConfiguration(root, doc.Configuration()), nil
 		},
+		mayBeOld:  true,
 		overrides: overrides{force: force || c.opts.force, imported: true},
 	})
 	if after != nil && !c.opts.dryRun {

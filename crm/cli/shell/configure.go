@@ -123,6 +123,7 @@ func configureLoad(ctx context.Context, c *Call) error {
 			return exit.With(exit.Config, WithInputName(args[1], err))
 		}
 	}
+	e.mayBeOld = true
 	if asXML || strings.HasPrefix(strings.TrimSpace(string(doc)), "<") {
 		return exit.With(exit.DataErr, WithInputName(args[1], c.loadXML(e, doc, mode)))
 	}

@@ -23,6 +23,8 @@ type editSession struct {
 	draft *clitext.Draft // the configuration with the edits applied
 	// imported is true if XML was loaded. It may come from another cluster, so errors about agents become warnings.
 	imported bool
+	// mayBeOld is true if a file or an earlier version was loaded.
+	mayBeOld bool
 	// predecessor is the CIB of the cluster whose running services this one takes over, or nil.
 	predecessor *cib.Element
 	// forceDeleted lists the resources that "delete --force" has removed. They may be committed while still running.
@@ -178,7 +180,9 @@ func (sh *Shell) write(ctx context.Context, e *editSession, force bool) (*cib.CI
 		return withConfiguration(root, merged), nil
 	}
 	origin := source.Change{Client: cmp.Or(e.command, "crm configure")}
-	return sh.store(ctx, sh.Source, proposal{Change: origin, edit: merge, overrides: overrides{force, e.forceDeleted, e.imported}})
+	return sh.store(ctx, sh.Source, proposal{
+		Change: origin, edit: merge, mayBeOld: e.mayBeOld, overrides: overrides{force, e.forceDeleted, e.imported},
+	})
 }
 
 // conflictingObjects returns the objects that were changed both in this session's draft and in the cluster's current

@@ -24,10 +24,17 @@ type overrides struct {
 }
 
 // guard refuses a change that removes a running resource or a member node from the configuration. It compares the CIB
-// before and after, so it covers delete, rename, edit, erase, load, rollback and shadow commits alike.
-func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, allow overrides) error {
+// before and after, so it covers delete, rename, edit, erase, load, rollback and shadow commits alike. It also
+// refuses an old configuration that would give a service outdated data.
+func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, p proposal) error {
 	if !to.Live() { // the status in a file is out of date
 		return nil
+	}
+	allow := p.overrides
+	if p.mayBeOld { // first, because the advice below, to stop the resource, would not make such a change safe
+		if err := refusePastData(before, after, allow.force, sh.Now()); err != nil {
+			return err
+		}
 	}
 	if removed := subtract(nodeNames(before), nodeNames(after)); len(removed) > 0 && !allow.imported {
 		if err := refuseMemberRemoval(ctx, to, removed); err != nil {

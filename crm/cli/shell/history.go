@@ -173,6 +173,6 @@ func configureRollback(ctx context.Context, c *Call) error {
 		}
 	}
 	e.draft.Replace(conf.WithChildren(children...))
-	e.command = "crm configure rollback " + c.Args[0]
+	e.command, e.mayBeOld = "crm configure rollback "+c.Args[0], true
 	return nil
 }

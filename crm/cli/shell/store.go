@@ -19,6 +19,8 @@ type proposal struct {
 	edit func(root *cib.Element) (*cib.Element, error) // computes the new CIB; it is called again after a conflict
 	// afterwards adds what the command changes in the status after the commit, for the preview. It may be nil.
 	afterwards func(root *cib.Element) *cib.Element
+	// mayBeOld is true if the change comes from the history, a file or a shadow CIB, and is not typed object by object.
+	mayBeOld bool
 	overrides
 	goals []goal.Goal // checked with -w
 }
@@ -35,7 +37,7 @@ func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (afte
 		if err != nil {
 			return nil, err
 		}
-		refused = sh.guard(ctx, to, root, next, p.overrides)
+		refused = sh.guard(ctx, to, root, next, p)
 		if p.DryRun {
 			return next, nil // print the preview first, and return the refusal afterwards
 		}

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"strings"
 
 	"systole/resources"
 )
@@ -145,6 +146,17 @@ const (
 	LampDir         = "/srv/site"
 	LampDatabaseDir = LampDir + "/mysql"
 )
+
+// ServiceMountRoot has a mount point for the storage of each site of the template service.
+const ServiceMountRoot = "/srv/systole"
+
+// SiteOfMount returns the site of the template service that has created a resource to mount one of its directories.
+func SiteOfMount(id, device string) (_ Site, isMount bool) {
+	below, isOnStorage := strings.CutPrefix(device, ServiceMountRoot+"/")
+	name, _, isDirectory := strings.Cut(below, "/files/")
+	site := Site{ServiceTemplate, name}
+	return site, isOnStorage && isDirectory && strings.HasPrefix(id, site.ID("dir-"))
+}
 
 // The systemd units of lamp-pair.
 const (

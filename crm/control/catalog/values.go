@@ -29,6 +29,20 @@ type Stored struct {
 	IsRebuilding bool
 }
 
+// These values say where a site has its data.
+const (
+	StorageValue = "storage"
+	DirsValue    = "dirs"
+	ExportsValue = "exports"
+)
+
+// Dirs returns the directories of the template service that are on its storage, in sorted order.
+func (s Stored) Dirs() []string {
+	dirs := strings.Split(s.Values[DirsValue]+","+s.Values[ExportsValue], ",")
+	slices.Sort(dirs)
+	return slices.DeleteFunc(slices.Compact(dirs), func(dir string) bool { return dir == "" || dir == "none" })
+}
+
 // These entries of a property set are flags, not values of the site. rebuildingEntry stores [Stored.IsRebuilding].
 // restoredEntry only keeps a set without values from being empty.
 const (

@@ -17,6 +17,7 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
 	"systole/crm/consensus/transport"
+	"systole/crm/control/catalog"
 )
 
 // This file creates and restores backups. A backup holds the CIB, the events, and, encrypted with a passphrase, the secrets and
@@ -163,9 +164,9 @@ type RestoreOptions struct {
 	Passphrase  Secret
 	KeepSecrets func(plain Secret, keys [][]byte) error
 	NoSecrets   bool
-	Force       bool // restore even if nodes of the old cluster respond
-	// PreparedFor has the keys of the sites for which crm template has prepared this machine.
-	PreparedFor []string
+	Force       bool // restore even if nodes of the old cluster respond, or a service has its data elsewhere by now
+	// PreparedFor has the values of the sites for which crm template has prepared this machine, by their keys.
+	PreparedFor map[string]catalog.Stored
 }
 
 // Restore creates a one-node cluster with the name and configuration of a backup, and with new certificates and keys. The
@@ -195,6 +196,9 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	}
 	if !o.Force {
 		if err := checkOldClusterDown(ctx, m, append([]string{o.Addr}, o.More...)); err != nil {
+			return Report{}, err
+		}
+		if err := checkDataPlaces(doc, o); err != nil {
 			return Report{}, err
 		}
 	}

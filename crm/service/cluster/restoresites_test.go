@@ -33,7 +33,11 @@ func TestRestoreSites(t *testing.T) {
 			t.Fatal(err)
 		}
 		backup := cib.New("cib").Append(draft.Configuration())
-		root, commands := restoreSites(backup, RestoreOptions{PreparedFor: c.preparedFor})
+		prepared := map[string]catalog.Stored{}
+		for _, key := range c.preparedFor {
+			prepared[key] = catalog.Stored{}
+		}
+		root, commands := restoreSites(backup, RestoreOptions{PreparedFor: prepared})
 		if !slices.Equal(commands, []string{"crm template service --apply name=pg"}) {
 			t.Errorf("%s: the commands are %q", name, commands)
 		}
@@ -43,6 +47,29 @@ func TestRestoreSites(t *testing.T) {
 		hasValues := isKnown == (c.stored >= 0) && len(stored.Values) == max(c.stored, 0)
 		if admits != c.admits || !hasValues || !strings.Contains(text, "pg-data") || !strings.Contains(text, "rack") {
 			t.Errorf("%s:\n%s", name, text)
+		}
+	}
+}
+
+func TestSurvivorRefusesABackupWithOtherDirectories(t *testing.T) {
+	values := func(storage, dirs string) catalog.Stored {
+		return catalog.Stored{Values: map[string]string{"storage": storage, "dirs": dirs, "exports": "none"}}
+	}
+	pg := catalog.Site{Template: catalog.ServiceTemplate, Name: "pg"}
+	backup := cib.New("cib").Append(pg.Store(cib.Empty().Configuration(), values("/dev/a,/dev/b", "/srv/db,/srv/up")))
+	for name, c := range map[string]struct {
+		here      catalog.Stored
+		isRefused bool
+	}{
+		"the same directories": {values("/dev/a,/dev/b", "/srv/up,/srv/db"), false},
+		"a replaced machine":   {values("/dev/a,/dev/c", "/srv/db,/srv/up"), false},
+		"a dropped directory":  {values("/dev/a,/dev/b", "/srv/db"), true},
+		"an added directory":   {values("/dev/a,/dev/b", "/srv/db,/srv/up,/srv/new"), true},
+		"another storage":      {values("nas:/pg", "/srv/db,/srv/up"), true},
+	} {
+		err := checkDataPlaces(backup, RestoreOptions{PreparedFor: map[string]catalog.Stored{pg.Key(): c.here}})
+		if (err != nil) != c.isRefused {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

@@ -184,7 +184,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Exports = exports()
 	m.NFSClients = nfsClients("/proc/fs/nfsd/clients")
 	m.Groups = groups(q.Groups)
-	m.Sites = sites()
+	m.Sites = SavedSites()
 	m.Answers, m.AnswersSaved = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	m.Rendered = rendered(q.Template)
 	m.Trials = runTrials(ctx, q.Trials, m.Units)
@@ -227,9 +227,10 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 }
 
 // LocalSites returns the keys of the sites for which this machine was prepared.
-func LocalSites() []string { return slices.Sorted(maps.Keys(sites())) }
+func LocalSites() []string { return slices.Sorted(maps.Keys(SavedSites())) }
 
-func sites() map[string]Saved {
+// SavedSites returns the answers with which this machine was prepared, by the key of each site.
+func SavedSites() map[string]Saved {
 	all := map[string]Saved{}
 	paths, _ := filepath.Glob(AnswersDir + "/[^.]*")
 	for _, path := range paths {

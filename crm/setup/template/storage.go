@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
 	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"
@@ -89,7 +90,7 @@ func parseAnySource(s string) (Source, error) {
 }
 
 const (
-	storageVariable   = "storage"
+	storageVariable   = catalog.StorageValue
 	mirrorVariable    = "mirror"
 	hostnamesVariable = "hostnames"
 	uuidVariable      = "uuid"

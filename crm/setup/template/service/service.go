@@ -37,7 +37,7 @@ var Template = &template.Template{
 
 const (
 	// mountRoot has the mount point of each service's storage, and markDir the file with its [datastep.Mark].
-	mountRoot = "/srv/systole"
+	mountRoot = catalog.ServiceMountRoot
 	markDir   = "/etc/systole/services"
 	// smallestVolume has room for ext4's journal.
 	smallestVolume = 32 << 20

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 )
@@ -40,9 +41,9 @@ type Values struct {
 }
 
 const (
-	exportsVariable = "exports"
+	exportsVariable = catalog.ExportsValue
 	unitsVariable   = "units"
-	dirsVariable    = "dirs"
+	dirsVariable    = catalog.DirsValue
 	fromVariable    = "from"
 	membersVariable = "members"
 	clientsVariable = "clients"
