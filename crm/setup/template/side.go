@@ -51,6 +51,10 @@ func (p *Planner) Side(node string) Side {
 	if p.Storage.OnDisks() && markIsStale {
 		s.Mark = Unmarked
 	}
+	// No step notes that DRBD has filled the empty half. That disk was blank, so a file system on it is the site's.
+	if _, hasFileSystem := s.Volumes[s.Storage.Source]; hasFileSystem && s.Mark == datastep.SecondHalf {
+		s.Mark = datastep.HasData
+	}
 	return s
 }
 

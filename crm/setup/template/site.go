@@ -135,6 +135,9 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 		q.Files = append(q.Files, f.Path)
 	}
 	storage := append(s.Storage.Disks.List(), s.Storage.kernelDevice(), s.Volume.MarkFile)
+	if s.Storage.OnDisks() {
+		q.Volumes = s.Storage.Disks.List()
+	}
 	q.Files = Without(Union(q.Files, storage, []string{s.Fencing.Watchdog}), []string{""})
 	return q
 }

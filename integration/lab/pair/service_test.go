@@ -135,8 +135,14 @@ func TestServices(t *testing.T) {
 
 	s.run(s.client, "touch /run/enough")
 	s.until(s.client, "umount /mnt")
+	version := s.run(s.a, "cibadmin --query | grep -om1 ' epoch=\"[0-9]*' | tr -dc 0-9")
 	s.follow("Back to one machine", 0, "")
 	stop()
+	s.refused(s.a, "crm configure rollback "+version, "would mount /etc/postgresql and /var/lib/postgresql")
+	for _, n := range []*lab.Node{s.a, s.b} { // both halves of the mirror have the new name
+		s.kept(n, "mkdir /run/half; mount -t ext4 -o ro /dev/ubdb /run/half; cd /run/half\n"+
+			"test -d returned-to-a/var/lib/postgresql/15; test ! -e files; cd /; umount /run/half")
+	}
 	s.run(s.a, "crm template service --remove --keep-storage --yes name=files")
 	s.run(s.b, "crm template service --remove --yes name=files; if crm configure show | grep -v drill- | grep -E 'pg|files' || pgrep -x postgres; then exit 1; fi")
 	s.run(s.a, "systemctl disable systoled")

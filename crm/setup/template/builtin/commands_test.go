@@ -185,6 +185,7 @@ func (s *story) apply(t *Template, c Cluster, given form.Answers, question form.
 		return err
 	}
 	if r.Skipped == nil {
+		s.syncMirror(s.last)
 		s.checkSecondRun(t, c.Here, given)
 	}
 	return nil

@@ -109,12 +109,16 @@ func (s *story) checkCatalog(site Site) {
 func (s *story) work(node string, w Work, commit func() error) error {
 	s.out.steps("before", w.Before)
 	s.out.steps("after an error", w.Undo)
-	s.carryOut(s.machine(node), s.last, w.Before...)
+	if !s.carryOut(s.machine(node), s.last, w.Before...) {
+		return errInterrupted
+	}
 	if err := commit(); err != nil {
 		return err
 	}
 	s.out.steps("after", w.After)
-	s.carryOut(s.machine(node), s.last, w.After...)
+	if !s.carryOut(s.machine(node), s.last, w.After...) {
+		return errInterrupted
+	}
 	return nil
 }
 

@@ -31,6 +31,9 @@ type world struct {
 	draft    *clitext.Draft
 	joined   int // how many machines ever have; it numbers their addresses
 	clock    time.Time
+	storage  []string // the paths on the storage of services, which only the active machine sees
+	// killsAt begins the description of the step before which the next command is killed.
+	killsAt string
 }
 
 // machine is all that could be known of one machine.
@@ -173,12 +176,59 @@ func (w *world) snapshot(here string, q inspect.Questions) Cluster {
 	c.Attributes = map[string]map[string]string{}
 	view := effective.Read(w.root(), time.Time{})
 	for _, h := range w.machines {
-		c.Machines = append(c.Machines, h.answer(q))
+		m := h.answer(q)
+		w.showStorage(h, q, m.Files)
+		c.Machines = append(c.Machines, m)
 		c.Addresses[h.Node] = h.Nets[0].Address.Addr()
 		c.Attributes[h.Node] = view.Node(h.Node)
 	}
 	return Configured(c, w.root(), view)
 }
+
+// showStorage adds the files that a machine finds on the storage that it has mounted.
+func (w *world) showStorage(h *machine, q inspect.Questions, found map[string]inspect.File) {
+	for _, file := range w.storage {
+		mount := strings.Join(strings.SplitN(file, "/", 5)[:4], "/") // /srv/systole/NAME
+		if _, isActive := h.Files[mount+"/files"]; !isActive || h.Error != "" {
+			continue
+		}
+		for _, pattern := range q.Files {
+			if matches, _ := path.Match(pattern, file); matches {
+				found[pattern] = inspect.File{Path: file}
+			}
+		}
+	}
+}
+
+func (w *world) keepOnStorage(p place, dirs ...string) {
+	for _, dir := range dirs {
+		w.storage = append(w.storage, p.mounted+dir)
+	}
+}
+
+func (w *world) unstore(matches func(file string) bool) {
+	w.storage = slices.DeleteFunc(w.storage, matches)
+}
+
+// onStorage returns the paths under which a configuration could mount a directory.
+func (w *world) onStorage(dir string) []string {
+	return slices.DeleteFunc(slices.Clone(w.storage), func(file string) bool { return !strings.HasSuffix(file, "/files"+dir) })
+}
+
+// retire renames directories on the storage, or all of them.
+func (w *world) retire(h *machine, p place, dirs []string) {
+	if dirs == nil {
+		w.unstore(func(file string) bool { return strings.HasPrefix(file, p.mounted) })
+		h.remove(p.mounted)
+	}
+	for _, dir := range dirs {
+		w.unstore(func(file string) bool { return strings.HasSuffix(file, dir) })
+		w.storage = append(w.storage, path.Dir(p.mounted)+"/returned-to-"+h.Node+dir)
+	}
+}
+
+// oldCopy is where a machine keeps its own files of a directory.
+func (p place) oldCopy(dir string) string { return dir + ".before-" + path.Base(p.mark) }
 
 func (w *world) root() *cib.Element { return cib.New("cib").Append(w.draft.Configuration()) }
 
@@ -290,11 +340,45 @@ func (w *world) activate(p place, node string) {
 	}
 }
 
-// carryOut changes the world as some steps would.
-func (w *world) carryOut(h *machine, p place, steps ...Step) {
+// syncMirror copies the file system to each empty half of a mirror, as DRBD does while the site runs.
+func (w *world) syncMirror(p place) {
+	for _, h := range w.machines {
+		_, hasVolume := h.Volumes[p.storage[h.Node]]
+		if strings.HasPrefix(p.storage[h.Node], "/") && h.texts[p.mark] != "" && !hasVolume {
+			h.Volumes[p.storage[h.Node]] = inspect.Volume{ID: "synced", Size: 1 << 30}
+		}
+	}
+}
+
+// carryOut changes the world as some steps would. It returns false if the command is killed.
+func (w *world) carryOut(h *machine, p place, steps ...Step) (isComplete bool) {
 	for _, s := range steps {
+		if w.killsAt != "" && strings.HasPrefix(s.What, w.killsAt) {
+			w.killsAt = ""
+			return false
+		}
 		says := func(words string) bool { return strings.Contains(s.What, words) }
 		switch a := s.Action.(type) {
+		case datastep.Fetch:
+			w.activate(p, h.Node)
+		case datastep.Fill:
+			w.keepOnStorage(p, a.Dirs...)
+		case datastep.CopyIn:
+			w.keepOnStorage(p, a.Dirs...)
+		case datastep.CopyOut:
+			for _, dir := range a.Dirs {
+				h.remove(datastep.AsideFile(p.mark, dir))
+				w.write(h, File{Path: p.oldCopy(dir)})
+			}
+		case datastep.Retire:
+			w.retire(h, p, a.Dirs)
+		case datastep.Seal:
+			w.mark(h, p, "data")
+			continue
+		case datastep.HandBack:
+			w.mark(h, p, "returned")
+			w.deleteResources(place{}, a.Objects)
+			continue
 		case datastep.SetAttribute:
 			w.setAttribute(a.Node, a.Name, a.Value)
 			continue
@@ -327,7 +411,7 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) {
 			w.setAside(h, p, s.Action)
 		case says("second half of the mirror"):
 			w.mark(h, p, "mirror")
-		case says("create the database"), says("record that the data"):
+		case says("create the database"):
 			w.mark(h, p, "data")
 		case says("is writable and unused"), says("if it is still there"):
 			w.mark(h, p, "new")
@@ -353,6 +437,7 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) {
 			h.switchUnits(s.What)
 		}
 	}
+	return true
 }
 
 func (w *world) mark(h *machine, p place, word string) {
@@ -365,9 +450,15 @@ func (w *world) mark(h *machine, p place, word string) {
 // setAside leaves the records that a step for the old copies would.
 func (w *world) setAside(h *machine, p place, action datastep.Action) {
 	anyRecord := datastep.AsideFile(p.mark, "/")
+	step, putsBack := action.(datastep.SetAside)
+	for dir := range h.Dirs {
+		if _, wasAside := h.Files[datastep.AsideFile(p.mark, dir)]; wasAside && putsBack {
+			h.remove(p.oldCopy(dir))
+		}
+	}
 	maps.DeleteFunc(h.Files, func(file string, _ inspect.File) bool { return strings.HasPrefix(file, anyRecord) })
-	step, _ := action.(datastep.SetAside)
 	for _, dir := range step.Dirs {
+		w.write(h, File{Path: p.oldCopy(dir)})
 		w.write(h, File{Path: datastep.AsideFile(p.mark, dir)})
 		w.write(h, File{Path: anyRecord + "*"})
 	}

@@ -225,7 +225,7 @@ func TestDataIsCreatedOnce(t *testing.T) {
 		want   string
 	}{
 		{0, func(c *Cluster) { c.Machines[1].Disks[2].Size-- }, "smaller than the disk on a, which has the data"},
-		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up earlier as the empty half of the mirror"},
+		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up earlier as the second half of a mirror"},
 		{0, func(c *Cluster) { delete(c.Machines[0].Files, storageMark) }, "on a has data (drbd)"},
 		{0, func(c *Cluster) { c.Machines[0].Answers = "" }, "<nil>"},
 	} {

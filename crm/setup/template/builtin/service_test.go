@@ -67,6 +67,7 @@ func loadedPair(t *testing.T) *Cluster {
 	c.Resources, c.Groups = append([]string{"pg", "pg-disk", "pg-disks"}, members...), map[string][]string{"pg": members}
 	c.Mounts, c.Units = map[string]string{pgData: members[1]}, map[string]template.UnitResource{pgUnit: {ID: members[2]}}
 	c.Machines[0].Files["/srv/systole/pg/files"] = inspect.File{}
+	c.Machines[0].Files["/srv/systole/pg/files"+pgData] = inspect.File{}
 	save(&c.Machines[1], c.Machines[0].Answers)
 	return c
 }

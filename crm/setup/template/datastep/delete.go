@@ -4,18 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"strings"
 )
 
-// Delete stops and deletes the resources of a service that has been paused on this machine, for --remove. This machine
-// then has the authoritative data. The storage is never erased, and a failure restarts the service on it.
+// Delete stops and deletes the resources of a service that has been paused on this machine, for --remove with
+// --keep-storage. The storage then belongs to this machine. A failure restarts the service on it.
 type Delete struct {
 	Service   Service
-	Resources []string // a group before its members
-	// KeepMounted are the directories that stay on the storage with --keep-storage; the later step [Settle] mounts them through
-	// /etc/fstab. The list is empty if the data was copied back to the local disk instead.
+	Resources []string // a group before its members, and the service's stored values
+	// KeepMounted are the directories that stay on the storage. The later step [Settle] mounts them through /etc/fstab.
 	KeepMounted []string
 }
 
@@ -26,15 +23,9 @@ func (d Delete) Run(ctx context.Context, h Host) error {
 	return d.Service.locked(ctx, h, d.recordMounts, d.handBack)
 }
 
-// recordMounts writes fstabFile for KeepMounted, or removes a stale one.
+// recordMounts writes fstabFile for KeepMounted.
 func (d Delete) recordMounts(ctx context.Context, h Host) error {
 	s := d.Service.Storage
-	if len(d.KeepMounted) == 0 {
-		if err := os.Remove(s.fstabFile()); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
-	}
 	source, fsType, netdevOption := s.Source, "nfs", ",_netdev"
 	switch s.Kind {
 	case NFS: // the values above apply

@@ -117,6 +117,7 @@ type machine struct {
 	calls []string
 
 	hasOrigin, hasResources, isStopped, isPaused, isMoved, prefersPeer bool
+	isHandedBack                                                       bool // the cluster has only the resources of the storage
 }
 
 // newMachine has a service whose directories are local, and a storage that is not mounted.
@@ -332,7 +333,11 @@ func (m *machine) AnyNodeHas(ctx context.Context, attribute, value string) (bool
 }
 
 func (m *machine) MountPoints(ctx context.Context) ([]string, error) {
-	return m.dirs, m.call(ctx, "cluster mount points", func() error { return nil })
+	dirs := m.dirs
+	if m.isHandedBack {
+		dirs = nil
+	}
+	return dirs, m.call(ctx, "cluster mount points", func() error { return nil })
 }
 
 func (m *machine) Secret(ctx context.Context, resource, parameter string) (string, error) {
@@ -368,6 +373,9 @@ func (m *machine) ClearTargetRole(ctx context.Context, members []string) error {
 }
 
 func (m *machine) Delete(ctx context.Context, resources []string) error {
+	if !slices.Contains(resources, m.Volume) {
+		return m.change(ctx, "delete", resources, &m.isHandedBack, true)
+	}
 	return m.change(ctx, "delete", resources, &m.hasResources, false)
 }
 

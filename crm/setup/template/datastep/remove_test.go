@@ -28,11 +28,22 @@ func (m *machine) inCluster() (originals tree) {
 func (m *machine) pause() Pause { return Pause{Service: m.Service, First: "app-dir", Dirs: m.dirs} }
 
 func (m *machine) deletion() Delete {
-	return Delete{Service: m.Service, Resources: []string{"app", "app-data"}}
+	return Delete{Service: m.Service, Resources: []string{"app", "app-data"}, KeepMounted: m.dirs}
 }
 
+// removal returns the steps that are left of a --remove.
 func (m *machine) removal() []Action {
-	return []Action{Fetch{m.Service}, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs}, m.deletion()}
+	steps := []Action{Fetch{m.Service}}
+	if !m.isHandedBack {
+		steps = append(steps, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs},
+			HandBack{m.Service, []string{"app-dir"}})
+	}
+	return append(steps, Retire{Service: m.Service}, DeleteResources{[]string{"app", "app-data"}})
+}
+
+// returned describes the directories that were renamed on the storage when a node got their data.
+func (m *machine) returned(node string) tree {
+	return m.treeAt(m.disk+"/returned-to-"+node, m.dirs, "")
 }
 
 func (m *machine) wantNoUnfinished() {
@@ -49,16 +60,18 @@ func TestRemovalCanBeRepeatedAfterAnyMishap(t *testing.T) {
 		if how == signalBefore || how == signalAfter {
 			m.wantNoUnfinished()
 		}
-		if m.hasResources && how != killed {
-			m.wantMark(HasData)
+		if !m.isHandedBack { // the service can go on in the cluster
 			must(m.T, m.do(Resume{}))
-			m.wantTree("what the service sees", m.local(), stored)
 		}
+		m.wantTree("what the service sees", m.local(), stored)
 		if m.hasResources {
 			must(m.T, m.do(m.removal()...))
 		}
 		m.wantMark(Returned)
-		m.wantTree("the storage", m.stored(), stored)
+		m.wantTree("the storage", m.returned("a"), stored)
+		if left := m.stored(); len(left) > 0 {
+			m.Errorf("an earlier configuration could mount %d outdated files", len(left))
+		}
 		m.wantTree("the copy", m.local(), stored)
 		m.wantNoUnfinished()
 		kept := m.treeAt("", m.dirs, ".before-app")
@@ -147,9 +160,7 @@ func TestDeleteRefusals(t *testing.T) {
 		m := newMachine(t, Mirrored)
 		m.inCluster()
 		change(m)
-		deletion := m.deletion()
-		deletion.KeepMounted = m.dirs
-		wantError(t, m.do(m.pause(), deletion), want)
+		wantError(t, m.do(m.pause(), m.deletion()), want)
 		m.wantMark(HasData)
 		if !m.hasResources {
 			t.Errorf("%s, but the resources are gone", want)
@@ -172,10 +183,8 @@ func TestKeptStorageIsMountedByFstab(t *testing.T) {
 				m.dirs = m.dirs[:1]
 				m.inCluster()
 				m.write(m.root+"/etc/fstab", "# without an end")
-				deletion := m.deletion()
-				deletion.KeepMounted = m.dirs
 				settle := Settle{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs}
-				must(m.T, m.do(m.pause(), deletion))
+				must(m.T, m.do(m.pause(), m.deletion()))
 				_ = try(settle)
 				must(m.T, m.do(settle))
 				m.wantText("/etc/fstab", "# without an end\n"+want)
@@ -211,4 +220,20 @@ func TestSettleAfterACopyOnlyExports(t *testing.T) {
 	if _, err := os.Stat(m.root + "/etc/fstab"); err == nil || m.called("wipefs") {
 		t.Errorf("it has taken the storage: %q", m.calls)
 	}
+}
+
+func TestSettleKeepsTheOwnersFiles(t *testing.T) {
+	m := newMachine(t, Shared)
+	m.dirs = m.dirs[:1]
+	m.inCluster()
+	files := []string{"/etc/exports.d/app.exports", "/etc/systemd/system/app.service.d/storage.conf"}
+	for _, file := range files {
+		m.write(m.root+file, "the owner's")
+	}
+	settle := Settle{Service: m.Service, Units: []string{"app"}, Dirs: m.dirs, Exports: []Export{{Dir: "/srv/share"}}}
+	must(t, m.do(m.pause(), m.deletion(), settle, settle))
+	for _, file := range files {
+		m.wantText(file+".before-app", "the owner's")
+	}
+	m.wantText(files[0], "/srv/share\n")
 }

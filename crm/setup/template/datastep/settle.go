@@ -69,7 +69,7 @@ func (s Settle) requireMounts(unit string) operation {
 			return err
 		}
 		dropIn := h.systemPath("etc/systemd/system", id+".d", "storage.conf")
-		return writeDurably(dropIn, "[Unit]\nRequiresMountsFor="+strings.Join(s.Dirs, " ")+"\n")
+		return s.writeKeeping(ctx, h, dropIn, "[Unit]\nRequiresMountsFor="+strings.Join(s.Dirs, " ")+"\n")
 	}
 }
 
@@ -93,7 +93,7 @@ func mountPermanently(entry string) operation {
 }
 
 // export writes the service's exports file, without the directories that are already in /etc/exports.
-func (s Settle) export(_ context.Context, h Host) error {
+func (s Settle) export(ctx context.Context, h Host) error {
 	if len(s.Exports) == 0 {
 		return nil
 	}
@@ -107,7 +107,21 @@ func (s Settle) export(_ context.Context, h Host) error {
 			text += e.line()
 		}
 	}
-	return writeDurably(h.systemPath("etc/exports.d", s.Service.Name+".exports"), text)
+	return s.writeKeeping(ctx, h, h.systemPath("etc/exports.d", s.Service.Name+".exports"), text)
+}
+
+// writeKeeping writes a file whose name the owner may have used too. Another text is kept as FILE.before-NAME.
+func (s Settle) writeKeeping(ctx context.Context, h Host, path, text string) error {
+	switch old, err := os.ReadFile(path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case string(old) != text:
+		if err := h.move(ctx, path, path+s.Service.oldCopySuffix()); err != nil {
+			return err
+		}
+	}
+	return writeDurably(path, text)
 }
 
 func (e Export) isExportedBy(line string) bool {

@@ -56,8 +56,8 @@ func (p planner) prepareStorage(s template.Side) {
 	case p.Storage.IsNFS():
 		p.createData(s, create+" in "+name)
 	case s.Mark == datastep.SecondHalf:
-		p.Refuse("%s on %s was set up earlier as the empty half of the mirror. However, it is the smaller of the two "+
-			"disks, so the initial data must be created on it. Erase the disk with wipefs --all", name, s.Node)
+		p.Refuse("the site cannot be created on %s of %s, which was set up earlier as the second half of a mirror; "+
+			"specify a blank disk with storage=", name, s.Node)
 	case p.MayFormat(s):
 		p.createData(s, "format the blank disk "+name+" as a mirror, and "+create+" on it")
 	}

@@ -30,6 +30,11 @@ func (v *Values) PlanRemoval(p *template.Planner, _ template.RemovalMode) (r tem
 	if v.IsFarm() && v.Storage.IsMirrored() && slices.Contains(v.Nodes.List(), p.Cluster.Here) {
 		r.After = append(r.After, releaseNFSStep(v))
 	}
+	// On an export, only the machine that has created the site has a mark, and that machine may have been replaced.
+	if here := p.Side(p.Cluster.Here); v.Storage.IsNFS() && p.Admits(here.Node) && here.Mark != datastep.HasData {
+		const what = "record that the site's data is on the storage"
+		r.After = append(r.After, template.Step{What: what, Action: datastep.Seal{Storage: here.Storage}})
+	}
 	r.After = append(r.After, p.Forget()...)
 	if p.Cluster.Here == p.Creator {
 		r.Outcome = "The site is stopped, and its data stays on " + v.Storage.Text + ". To bring it back, run:\n    " +

@@ -20,15 +20,7 @@ func (v *Values) dirsToSetAside() []string {
 
 func (v *Values) asideFile(dir string) string { return datastep.AsideFile(v.Volume().MarkFile, dir) }
 
-// asideFiles returns the files that show which directories a machine has set aside,
-// and a pattern that matches any such file.
-func (v *Values) asideFiles() (files []string) {
-	for _, dir := range v.dirsToSetAside() {
-		files = append(files, v.asideFile(dir))
-	}
-	return append(files, v.anyAsideFile())
-}
-
+// anyAsideFile returns a pattern that matches if a machine has set some directory aside.
 func (v *Values) anyAsideFile() string { return v.asideFile("/") + "*" }
 
 // showsOldCopy reports whether a machine has yet to set a directory aside.
@@ -37,10 +29,11 @@ func (v *Values) showsOldCopy(m inspect.Machine, dir string) bool {
 	return !exists || record.Checksum == inspect.Checksum(datastep.Unfinished)
 }
 
-// hasOldCopies reports whether a machine still shows its own files. Releases up to 1.4.0 left them in place.
+// hasOldCopies reports whether a machine still shows its own files, although the storage is seen to have their
+// successors. Releases up to 1.4.0 left them in place.
 func (v *Values) hasOldCopies(c template.Cluster, m inspect.Machine) bool {
 	return slices.ContainsFunc(v.dirsToSetAside(), func(dir string) bool {
-		return c.Mounts[dir] != "" && v.showsOldCopy(m, dir)
+		return c.Mounts[dir] != "" && v.isOnStorage(c, dir) && v.showsOldCopy(m, dir)
 	})
 }
 

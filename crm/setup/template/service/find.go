@@ -15,14 +15,11 @@ import (
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
 	q.Files = append(usualDirs(), v.activeMarker(), v.fstabMark())
-	q.Files = append(q.Files, v.asideFiles()...)
+	q.Files = append(q.Files, v.copyFiles(c)...)
 	if v.Units != nil {
 		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
 	}
 	q.Users, q.Groups = v.accounts(c)
-	if v.Storage.OnDisks() {
-		q.Volumes = v.Storage.Disks.List()
-	}
 	return q
 }
 

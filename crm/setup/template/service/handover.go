@@ -21,8 +21,13 @@ func (v *Values) Plan(common *template.Planner) {
 	}
 	p.CheckCluster()
 	p.checkAccounts()
+	if p.Loaded || p.Lost || p.wasLoaded() {
+		p.checkNotRemoved()
+	}
 	p.PrepareMachines(p.prepareStorage)
-	if !p.Loaded {
+	if p.Loaded {
+		p.checkStored()
+	} else {
 		p.handOver()
 	}
 }
@@ -54,7 +59,10 @@ func (p planner) prepareStorage(s template.Side) {
 		p.SaveAnswers(s.Machine)
 	}
 	isSource := s.Node == p.Creator
+	isServedFromStorage := p.Cluster.Any(p.v.IsActive) && p.mountedNow() != nil
 	switch {
+	case p.Loaded && s.Mark == datastep.Returned && !isServedFromStorage:
+		p.refuseUnfinishedRemoval(s.Node)
 	case p.Loaded && (s.Mark == datastep.Formatted || s.Mark == datastep.Returned): // an earlier run was interrupted
 		p.Add(s.Node, sealStep(s))
 	case isSource:
@@ -91,8 +99,8 @@ func (p planner) planSourceSide(s template.Side) {
 		p.Add(s.Node, sealStep(s))
 	case p.wasLoaded():
 	case s.Mark == datastep.SecondHalf:
-		p.Refuse("%s on %s was set up as the empty half of the mirror; "+
-			"to use the data of %[2]s, erase that disk with wipefs --all", name, s.Node)
+		p.Refuse("%s on %s was set up as the second half of the mirror; "+
+			"to use the data of %[2]s, specify a blank disk with storage=", name, s.Node)
 	case p.Storage.IsNFS() && p.Lost:
 		p.Add(s.Node, template.Step{What: "keep the service's data in " + name + ", if it is still there", Action: format})
 	case p.Storage.IsNFS():
@@ -135,13 +143,22 @@ func (p planner) handOver() {
 	if p.wasLoaded() {
 		p.Handover.Data = "The service keeps the data that is on the storage already. Nothing is copied."
 		if p.Lost { // the units of a new machine have run on files that never were the service's data
-			p.Handover.Before = []template.Step{p.v.takeOverUnits(p.v.Taken(), "stop and disable %s")}
+			p.Handover.Before = append(p.checkStoredSteps(source), p.v.takeOverUnits(p.v.Taken(), "stop and disable %s"))
 		} else {
 			p.checkUnusedSince(source, p.PeerSide(source))
 		}
 		return
 	}
 	p.fill(source, p.PeerSide(source))
+}
+
+// checkStoredSteps asks the storage of a lost service for its directories. Only the cluster may mount a mirror.
+func (p planner) checkStoredSteps(source template.Side) []template.Step {
+	if p.Storage.IsMirrored() {
+		return nil
+	}
+	check := datastep.CheckStored{Service: p.serviceOn(source), Dirs: p.v.Mounted()}
+	return []template.Step{{What: "check that the storage has " + commaList(check.Dirs), Action: check}}
 }
 
 // fill plans the steps that stop the units and copy the source's directories to the storage.
@@ -181,10 +198,21 @@ func (p planner) runsOn(s template.Side) bool {
 // checkUnusedSince refuses to reuse the storage of an earlier setup if the service may have run on local files since.
 func (p planner) checkUnusedSince(source, peer template.Side) {
 	wasReturned := source.Mark == datastep.Returned || peer.Mark == datastep.Returned
-	ranLocally := p.runsOn(source) || p.runsOn(peer) || wasReturned
-	if ranLocally || source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf {
+	ranLocally := p.runsOn(source) || p.runsOn(peer)
+	sourceLacksData := source.Mark == template.Unmarked || source.Mark == datastep.SecondHalf
+	switch stored := dirsIn(p.Cluster.LastPrepared().Answers); {
+	case sourceLacksData && peer.Mark == datastep.HasData && !wasReturned:
+		p.Refuse("%s has been in the cluster before, and only %s knows its storage; to use that data, specify from=%[2]s",
+			p.Name, peer.Node)
+	case ranLocally && !wasReturned && !sourceLacksData:
+		p.Refuse("%s has been in the cluster before, and its units now run on local files; if the storage has the "+
+			"newer data, stop them, and run this command again; otherwise run %s", p.Name, p.Names().Command("--remove"))
+	case wasReturned || sourceLacksData:
 		p.Refuse("%s has been in the cluster before, and its storage may differ from the local files; "+
 			"to start again from those, run %s", p.Name, p.Names().Command("--remove"))
+	case stored != nil && !slices.Equal(stored, dirsIn(p.Answers.Text)):
+		p.Refuse("%s has been in the cluster before, and its storage has %s; "+
+			"bring it back with those directories, and change them afterwards", p.Name, commaList(stored))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
 )
@@ -31,7 +32,7 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 		r.Work = p.planHandBack(here, by)
 	} else if here.Mark == datastep.Returned && p.runsOn(peer) {
 		p.Refuse("%s has got the data of %s, but its units are running on %s; "+
-			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
+			"unless %[3]s has newer files, stop them there, and run this command again", here.Node, v.Name, peer.Node)
 	}
 	result := p.outcomeOn(here, by)
 	r.After = append(r.After, p.oldCopyRemovalStep(here, result))
@@ -62,10 +63,11 @@ func (p planner) getsData(s template.Side) bool { return p.Loaded || s.Mark == d
 
 func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	keepsStorage := template.HasFile(s.Machine, p.v.fstabMark()) // an interrupted --remove had --keep-storage
-	if p.Loaded {
+	if p.Loaded && !p.isHandedBack(s) {
 		keepsStorage = by == template.ByMount
 	}
-	neverLeft := s.Node == p.v.From && !p.wasLoaded() && !p.Admits(s.Node) // --apply was abandoned before the handover
+	isSource := s.Node == p.v.From && (s.Mark == datastep.Formatted || p.runsOn(s)) // and not its replacement
+	neverLeft := isSource && !p.wasLoaded() && !p.Admits(s.Node)                    // --apply was abandoned before the handover
 	switch {
 	case p.getsData(s) && keepsStorage:
 		return onStorage
@@ -75,33 +77,73 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	return idle
 }
 
-// planHandBack returns the steps that move the service to this machine, stop it except for its storage, copy the data to the
-// local disk unless the storage is kept, and delete the resources.
+// planHandBack returns the steps that move the service to this machine, stop it except for its storage, copy the data
+// to the local disk unless the storage is kept, and delete the resources.
 func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w template.Work) {
-	group := p.Names().Group()
-	ids := p.OwnIDs()
-	mounted := p.mountedNow()
-	if !slices.Equal(template.Union(mounted), p.v.Mounted()) {
-		p.Refuse("the group %s does not mount the directories that the template knows (%s); "+
-			"finish the last change, or undo your edit", group, strings.Join(p.v.Mounted(), ","))
-		return w
-	}
-	deletion := datastep.Delete{Service: p.serviceOn(here), Resources: ids}
-	pause, resume := p.pause(here, mounted)
-	w.Undo = []template.Step{resume, p.setAsideStep(here)}
+	ids, mounted := p.OwnIDs(), p.mountedNow()
 	if !p.v.IsActive(here.Machine) {
 		fetch := datastep.Fetch{Service: p.serviceOn(here)}
-		w.Before = append(w.Before, template.Step{What: "move " + p.Name + " to " + here.Node, Action: fetch})
+		w.Before = []template.Step{{What: "move " + p.Name + " to " + here.Node, Action: fetch}}
 	}
-	if by == template.ByCopy {
-		w.Before = append(w.Before, p.copyOut(here, mounted, pause)...)
-	} else {
-		w.Before = append(w.Before, pause)
-		deletion.KeepMounted = p.v.Mounted()
+	switch peer := p.PeerSide(here); {
+	case peer.Mark == datastep.Returned:
+		p.refuseUnfinishedRemoval(peer.Node)
+		return w
+	case p.isHandedBack(here):
+		w.Before = append(w.Before, p.leaveStorage(here, ids)...)
+		return w
+	case !slices.Equal(template.Union(mounted), p.v.Mounted()):
+		p.Refuse("the group %s does not mount the directories that the template knows (%s); "+
+			"finish the last change, or undo your edit", p.Names().Group(), strings.Join(p.v.Mounted(), ","))
+		return w
 	}
-	what := "delete the resources of " + p.Name + ", including the address " + p.Address.String()
-	w.Before = append(w.Before, template.Step{What: what, Action: deletion})
+	p.checkStored()
+	pause, resume := p.pause(here, mounted)
+	w.Undo = []template.Step{resume}
+	if here.Mark != datastep.Returned { // otherwise the local files may be the data already
+		w.Undo = append(w.Undo, p.undoSteps(here, by)...)
+	}
+	// The values go with the mounts. While the cluster has them, a rollback takes the storage for current.
+	var values []string
+	if _, isStored := p.Cluster.Stored[p.Names()]; isStored {
+		values = []string{p.Names().ValuesID()}
+	}
+	if by == template.ByMount {
+		w.Before = append(w.Before, pause, template.Step{
+			What:   "delete the resources of " + p.Name + ", including the address " + p.Address.String(),
+			Action: datastep.Delete{Service: p.serviceOn(here), Resources: append(ids, values...), KeepMounted: p.v.Mounted()},
+		})
+		return w
+	}
+	members := template.Without(p.Cluster.Groups[p.Names().Group()], []string{p.Names().ID(catalog.Data)})
+	handBack := template.Step{
+		What:   "take " + p.Name + "'s units and directories, and the address " + p.Address.String() + ", out of the cluster",
+		Action: datastep.HandBack{Service: p.serviceOn(here), Objects: append(members, values...)},
+	}
+	w.Before = slices.Concat(w.Before, p.copyOut(here, mounted, pause), []template.Step{handBack},
+		p.leaveStorage(here, template.Without(ids, members)))
 	return w
+}
+
+// isHandedBack reports whether an interrupted removal has left only the storage in the cluster.
+func (p planner) isHandedBack(here template.Side) bool {
+	return here.Mark == datastep.Returned && p.mountedNow() == nil
+}
+
+// undoSteps make the storage the service's data again, after a removal has failed before its commit.
+func (p planner) undoSteps(here template.Side, by template.RemovalMode) []template.Step {
+	if by == template.ByMount { // nothing was copied, and [datastep.Delete] takes its mark back
+		return nil
+	}
+	return []template.Step{sealStep(here), p.setAsideStep(here)}
+}
+
+// leaveStorage returns the last steps for a storage whose data this machine has got. ids are its resources.
+func (p planner) leaveStorage(here template.Side, ids []string) []template.Step {
+	return []template.Step{
+		p.retireStep(here, "the data", nil),
+		{What: "stop and delete the storage's resources", Action: datastep.DeleteResources{IDs: ids}},
+	}
 }
 
 func (p planner) settleStep(here template.Side) template.Step {

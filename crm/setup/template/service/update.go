@@ -59,6 +59,10 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 
 	here, mounted, units := p.Side(p.Cluster.Here), p.mountedNow(), p.newUnits()
 	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
+	// The owner has deleted the resource of such a directory. Its data is still on the storage, and not here.
+	added = slices.DeleteFunc(added, func(dir string) bool {
+		return v.isSetAside(here.Machine, dir) && v.isOnStorage(p.Cluster, dir)
+	})
 	p.checkUpdate(units)
 	plan.Warnings = append(plan.Warnings, p.checkClients(u)...)
 	p.checkMovable(added, dropped)
@@ -79,9 +83,13 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 	plan.Before = []template.Step{pause}
 	plan.Undo = []template.Step{resume}
-	if len(dropped) > 0 {
-		plan.Before = p.copyOut(here, dropped, pause)
+	copied, retired := p.leaving(here, dropped, template.Without(from.Mounted(), slices.Concat(mounted, v.Mounted())))
+	if len(copied) > 0 {
+		plan.Before = p.copyOut(here, copied, pause)
 		plan.Undo = append(plan.Undo, planner{common, from}.setAsideStep(here))
+	}
+	if len(retired) > 0 {
+		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, commaList(retired), retired))
 	}
 	if len(units) > 0 {
 		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
@@ -95,6 +103,23 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 }
 
+// leaving returns the directories that an update copies back to this machine, and those that it renames on the storage.
+// The update unmounts those in dropped. Those in unmounted are in the machine's record, but no longer in the
+// configuration: an update was interrupted after its commit, or an older configuration has come back.
+func (p planner) leaving(here template.Side, dropped, unmounted []string) (copied, retired []string) {
+	for _, dir := range slices.Concat(dropped, unmounted) {
+		switch {
+		case !p.v.isOnStorage(p.Cluster, dir): // it has been handed back already
+		case slices.Contains(dropped, dir), p.v.isSetAside(here.Machine, dir):
+			copied, retired = append(copied, dir), append(retired, dir)
+		case p.v.hasGotBack(here.Machine, dir):
+			retired = append(retired, dir)
+		default: // the owner has deleted its resource, and the service has used the local files since
+		}
+	}
+	return copied, slices.DeleteFunc(retired, func(dir string) bool { return withinAny(dir, p.v.Mounted()) })
+}
+
 // checkAddedDirs refuses to copy a new directory from this machine if the peer seems to have the real data. chosen is the value
 // of from=; if it names this machine, the check is skipped.
 func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
@@ -102,6 +127,12 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	peer := p.Cluster.Machine(p.PeerOf(here.Node))
 	advice := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
 		"and repeat this command", peer.Node, p.Names().Group())
+	for _, dir := range added {
+		if p.v.isSetAside(here, dir) {
+			p.Refuse("%s on %s is an empty mount point, because that machine has missed an update; first run %s",
+				dir, here.Node, p.Names().Command("--apply"))
+		}
+	}
 	switch chosen {
 	case here.Node: // the owner has confirmed this machine's files
 	case peer.Node:
@@ -111,8 +142,12 @@ func (p planner) checkAddedDirs(added, mounted []string, chosen string) {
 	case "":
 		for _, dir := range added {
 			dirs := []string{dir}
-			isOnStorage := withinAny(dir, mounted) // the peer has only an outdated original
-			if !isOnStorage && likelySource(here, peer, dirs) != here.Node {
+			switch {
+			case withinAny(dir, mounted): // it is on the storage, and the peer has only an outdated original
+			case p.wentElsewhere(here, peer, dir):
+				p.Refuse("%s was handed back to another machine, so the files of %s may be outdated; %s; "+
+					"to use those of %[2]s, add from=%[2]s", dir, here.Node, advice)
+			case likelySource(here, peer, dirs) != here.Node:
 				p.Refuse("%s has %s on %s, but %s on %s; %s; to use those of %[5]s, add from=%[5]s",
 					dir, formatSize(dataOn(peer, dirs)), peer.Node, formatSize(dataOn(here, dirs)), here.Node, advice)
 			}
