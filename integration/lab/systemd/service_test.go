@@ -120,7 +120,7 @@ func TestServices(t *testing.T) {
 	t.Log("back to one machine")
 	moveTo(b, "counter")
 	say(b, "echo ExecStartPre=/usr/bin/test ! -e /run/broken | sed -i '1r /dev/stdin' /opt/counter/counter.service; touch /run/broken")
-	say(b, "! "+template+"--remove name=counter", "Done: delete the resources")
+	say(b, "! "+template+"--remove name=counter", "Done: stop and delete the storage's resources")
 	say(b, "rm /run/broken; systemctl reset-failed; "+template+"--remove name=counter; systemctl is-enabled counter", "runs on b alone")
 	say(a, template+"--remove name=counter; ! systemctl is-active counter")
 	count(direct(b))
