@@ -139,7 +139,7 @@ func TestRebuildChecksTheStorageBeforeItStopsAnything(t *testing.T) {
 
 func TestKilledRemoval(t *testing.T) {
 	for step, isHandedBack := range map[string]bool{
-		"stop pg": false, "copy " + pgData: false, "take pg's units": false, "rename the data": true,
+		"stop pg": false, "copy " + pgData: false, "take pg and": false, "rename the data": true,
 		"stop and delete the storage's": true, "make the mount points": true, "enable and start": true,
 		"remove the template's files": true,
 	} {

@@ -212,7 +212,8 @@ func (w *world) unstore(matches func(file string) bool) {
 
 // onStorage returns the paths under which a configuration could mount a directory.
 func (w *world) onStorage(dir string) []string {
-	return slices.DeleteFunc(slices.Clone(w.storage), func(file string) bool { return !strings.HasSuffix(file, "/files"+dir) })
+	isOther := func(file string) bool { return !strings.HasSuffix(file, "/files"+dir) }
+	return slices.DeleteFunc(slices.Clone(w.storage), isOther)
 }
 
 // retire renames directories on the storage, or all of them.

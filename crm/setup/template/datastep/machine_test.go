@@ -117,7 +117,8 @@ type machine struct {
 	calls []string
 
 	hasOrigin, hasResources, isStopped, isPaused, isMoved, prefersPeer bool
-	isHandedBack                                                       bool // the cluster has only the resources of the storage
+	// isHandedBack is true if the cluster has only the resources of the storage.
+	isHandedBack bool
 }
 
 // newMachine has a service whose directories are local, and a storage that is not mounted.

@@ -66,8 +66,9 @@ func (p planner) outcomeOn(s template.Side, by template.RemovalMode) outcome {
 	if p.Loaded && !p.isHandedBack(s) {
 		keepsStorage = by == template.ByMount
 	}
-	isSource := s.Node == p.v.From && (s.Mark == datastep.Formatted || p.runsOn(s)) // and not its replacement
-	neverLeft := isSource && !p.wasLoaded() && !p.Admits(s.Node)                    // --apply was abandoned before the handover
+	// A machine that has replaced the source has its name in from=, but has neither that mark nor running units.
+	isSource := s.Node == p.v.From && (s.Mark == datastep.Formatted || p.runsOn(s))
+	neverLeft := isSource && !p.wasLoaded() && !p.Admits(s.Node) // --apply was abandoned before the handover
 	switch {
 	case p.getsData(s) && keepsStorage:
 		return onStorage
@@ -110,14 +111,16 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 	}
 	if by == template.ByMount {
 		w.Before = append(w.Before, pause, template.Step{
-			What:   "delete the resources of " + p.Name + ", including the address " + p.Address.String(),
-			Action: datastep.Delete{Service: p.serviceOn(here), Resources: append(ids, values...), KeepMounted: p.v.Mounted()},
+			What: "delete the resources of " + p.Name + ", including the address " + p.Address.String(),
+			Action: datastep.Delete{
+				Service: p.serviceOn(here), Resources: append(ids, values...), KeepMounted: p.v.Mounted(),
+			},
 		})
 		return w
 	}
 	members := template.Without(p.Cluster.Groups[p.Names().Group()], []string{p.Names().ID(catalog.Data)})
 	handBack := template.Step{
-		What:   "take " + p.Name + "'s units and directories, and the address " + p.Address.String() + ", out of the cluster",
+		What:   "take " + p.Name + " and its address " + p.Address.String() + " out of the cluster",
 		Action: datastep.HandBack{Service: p.serviceOn(here), Objects: append(members, values...)},
 	}
 	w.Before = slices.Concat(w.Before, p.copyOut(here, mounted, pause), []template.Step{handBack},
