@@ -11,8 +11,10 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
 	"systole/crm/config/clitext"
-
+	"systole/crm/config/effective"
+	"systole/crm/control/catalog"
 	"systole/crm/view/display"
+	"systole/crm/view/sitebackup"
 )
 
 // This file implements "crm configure history", "diff" and "rollback", which use the versions that the daemon keeps.
@@ -155,7 +157,8 @@ func describeDifferences(all []difference) string {
 	return text.String()
 }
 
-// configureRollback replaces the draft with an old configuration, but keeps the current nodes.
+// configureRollback replaces the draft with an old configuration, but keeps the current nodes, and the schedule of the
+// site's backups: with an earlier, shorter schedule, the next backup would delete archives.
 func configureRollback(ctx context.Context, c *Call) error {
 	old, err := c.atVersion(ctx, c.Args[0])
 	if err != nil {
@@ -165,7 +168,12 @@ func configureRollback(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	conf := old.Configuration()
+	restored := withConfiguration(e.root(), old.Configuration())
+	_, hadSite := effective.Read(restored, c.Now()).Resource(catalog.Lamp.Group())
+	if schedule := sitebackup.Read(e.root()); hadSite && schedule.IsChosen() {
+		restored = schedule.Into(restored)
+	}
+	conf := restored.Child("configuration")
 	children := slices.Clone(conf.Children())
 	for i, s := range children {
 		if nodes := e.draft.Configuration().Child("nodes"); s.Name() == "nodes" && nodes != nil {

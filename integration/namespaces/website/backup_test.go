@@ -53,7 +53,8 @@ func TestTenDaysOfBackups(t *testing.T) {
 	}
 	s.sh(first, "for i in 1 2 3 4; do sleep 1; crm site schedule --now; done")
 	s.keeps(first, "2 3 4 5 6 7 8")
-	s.says(first, "crm site schedule "+backups+" --keep 9; sleep 1; crm site schedule "+backups, "keeps the last 9 days")
+	s.says(first, `ln -sf $(command -v crm) /tmp/cibadmin; version=$(/tmp/cibadmin --query | sed -n '1s/.* epoch="\([0-9]*\)".*/0.\1/p')
+		crm site schedule `+backups+` --keep 9 >/dev/null; crm configure rollback $version; sleep 1; crm site schedule `+backups, "keeps the last 9 days")
 	s.says(second, "crm site schedule --if-due; echo nothing to do", "nothing to do")
 
 	t.Log("the standby takes over, and does not wait for the night")
