@@ -1,22 +1,24 @@
-package shell
+// Package pastdata keeps an old configuration from deciding where the data of a template's service is. Only crm template
+// copies data between the storage and a machine. A rollback, or a file, would change the mounts without that copy, and
+// the service would go on with outdated or empty directories.
+package pastdata
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"systole/crm/admin/source"
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
 	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
+	"systole/crm/view/lists"
 	"systole/resources/plaintext"
 )
-
-// This file keeps an old configuration from deciding where the data of a template's service is. Only crm template
-// copies data between the storage and a machine. A rollback, or a file, would change the mounts without that copy, and
-// the service would go on with outdated or empty directories.
 
 // dataPlace is where one configuration has the data of a site.
 type dataPlace struct {
@@ -50,9 +52,9 @@ func dataPlaces(root *cib.Element, now time.Time) map[catalog.Site]dataPlace {
 	return places
 }
 
-// refusePastData returns an error if a change would give a service another copy of its data. force overrides that only
+// Refuse returns an error if a change would give a service another copy of its data. force overrides that only
 // for a service that comes or goes as a whole, since crm template can make every other change.
-func refusePastData(before, after *cib.Element, force bool, now time.Time) error {
+func Refuse(before, after *cib.Element, force bool, now time.Time) error {
 	current, wanted := dataPlaces(before, now), dataPlaces(after, now)
 	sites := maps.Clone(current)
 	maps.Copy(sites, wanted)
@@ -67,9 +69,29 @@ func refusePastData(before, after *cib.Element, force bool, now time.Time) error
 		errs = append(errs, from.refuseChange(site, wanted[site], force))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return errors.Join(exit.With(exit.Unsafe, err), errNotCommitted)
+		return errors.Join(exit.With(exit.Unsafe, err), errors.New("nothing was committed"))
 	}
 	return nil
+}
+
+// RefuseReplacement is [Refuse] for an operation that is about to replace a part of a running cluster's CIB.
+func RefuseReplacement(ctx context.Context, cluster *source.Source, op cib.Op, force bool) error {
+	if op.Kind != cib.OpReplace || !cluster.Live() {
+		return nil
+	}
+	before, err := cluster.Read(ctx)
+	if err != nil {
+		return err
+	}
+	after, err := before.Apply([]cib.Op{op}, nil, cib.Stamp{})
+	if err != nil {
+		return nil // the daemon refuses the operation too, and says why
+	}
+	return Refuse(before.Root(), after.Root(), force, time.Now())
+}
+
+func subtract(dirs, others []string) []string {
+	return lists.Filter(dirs, func(dir string) bool { return !slices.Contains(others, dir) })
 }
 
 func (from dataPlace) refuseChange(site catalog.Site, to dataPlace, force bool) error {

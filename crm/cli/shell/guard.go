@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
+	"systole/crm/admin/pastdata"
 	"systole/crm/admin/source"
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
@@ -32,7 +33,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	}
 	allow := p.overrides
 	if p.mayBeOld { // first, because the advice below, to stop the resource, would not make such a change safe
-		if err := refusePastData(before, after, allow.force, sh.Now()); err != nil {
+		if err := pastdata.Refuse(before, after, allow.force, sh.Now()); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"systole/crm/api/problem"
 	"systole/crm/cli"
 	"systole/crm/cli/cmdtree"
+	"systole/crm/cli/tools/cibtools"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/cluster"
 	"systole/crm/service/validate"
@@ -125,7 +126,11 @@ func outputAgainst(t *testing.T, h apiserver.Handler, command string) (status in
 	io := cli.IO{In: strings.NewReader(input), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
 		return map[string]string{"SYSTOLE_SOCKET": socket, "CIB_shadow_dir": filepath.Dir(socket), "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
 	}}
-	code := cmdtree.Run(t.Context(), &io, strings.Fields(command))
+	run := cmdtree.Run
+	if args, isTool := strings.CutPrefix(command, "cibadmin "); isTool {
+		run, command = cibtools.Cibadmin, args
+	}
+	code := run(t.Context(), &io, strings.Fields(command))
 	return int(code), out.String(), errs.String()
 }
 

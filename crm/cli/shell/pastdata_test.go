@@ -75,13 +75,17 @@ func TestOldConfigurationDoesNotChooseTheData(t *testing.T) {
 		"the deletion of everything": {deleted, one, "", true},
 		"a service without machines": {restored, app{}, "", true},
 	} {
-		for _, command := range []string{"configure rollback 0.1", "configure load replace -\n" + c.old.text()} {
-			for force, isRefused := range map[string]bool{"": c.refusal != "", "-F ": !c.canBeForced} {
+		for _, way := range []struct{ program, force, command string }{
+			{"", "-F ", "configure rollback 0.1"},
+			{"", "-F ", "configure load replace -\n" + c.old.text()},
+			{"cibadmin ", "--force ", "--replace --scope configuration -p\n" + c.old.document(t)},
+		} {
+			for force, isRefused := range map[string]bool{"": c.refusal != "", way.force: !c.canBeForced} {
 				r := &running{doc: c.now.document(t), old: c.old.document(t)}
-				code, errs := crmAgainst(t, serving(r), force+command)
+				code, errs := crmAgainst(t, serving(r), way.program+force+way.command)
 				wasRefused := code == 107 && r.commits == 0 && strings.Contains(errs, c.refusal)
 				if isRefused && !wasRefused || !isRefused && (code != 0 || r.commits != 1) {
-					t.Errorf("%s%.18s across %s: status %d, %d commits\n%s", force, command, name, code, r.commits, errs)
+					t.Errorf("%s%.18s across %s: status %d, %d commits\n%s", force, way.command, name, code, r.commits, errs)
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/pastdata"
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/api/exit"
@@ -290,6 +291,9 @@ func (a *admin) change(ctx context.Context, r *cmdline.Call, kind cib.OpKind) (e
 	}
 	if op.Data == nil && needsXML(op) {
 		return callFailed(exit.Errorf(exit.Software, "no XML given: use -X, -x or -p")) // the status is Pacemaker's
+	}
+	if err := pastdata.RefuseReplacement(ctx, src, op, a.force); err != nil {
+		return callFailed(err)
 	}
 	output, err := write(ctx, src, op)
 	if exit.Of(err) == exit.Exists && op.Data != nil {

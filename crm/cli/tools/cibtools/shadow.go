@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/pastdata"
 	"systole/crm/admin/source"
 	"systole/crm/api/exit"
 	"systole/crm/cli/tools/cmdline"
@@ -295,6 +296,9 @@ func (s *shadow) commit(r *cmdline.Call) error {
 	}
 	if op.Data == nil {
 		return exit.Errorf(exit.Config, "the shadow %s has no configuration", s.name)
+	}
+	if err := pastdata.RefuseReplacement(r.Ctx, s.cluster(), op, false); err != nil { // every commit has --force, so it says nothing
+		return clusterError(err)
 	}
 	if _, _, err := s.cluster().Write(r.Ctx, source.Change{Ops: []cib.Op{op}, Client: "crm_shadow", Comment: "shadow " + s.name}); err != nil {
 		return clusterError(err)

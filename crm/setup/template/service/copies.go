@@ -11,7 +11,7 @@ import (
 )
 
 // This file finds out which copy of a directory is the service's data. It asks the storage and the machines, because
-// the configuration may be one of the past, after cibadmin --replace or a restore.
+// the configuration may be one of the past, as after a restore.
 
 func (v *Values) storedPath(dir string) string { return datastep.StoredPath(v.Volume().Mount, dir) }
 
