@@ -121,7 +121,8 @@ func (from dataPlace) refuseChange(site catalog.Site, to dataPlace, force bool) 
 		if force && !from.isPrepared {
 			return nil
 		}
-		return exit.Errorf(exit.Unsafe, mountsOldCopy+"to bring the service into the cluster, run %s",
+		return exit.Errorf(exit.Unsafe, mountsOldCopy+"to bring the service into the cluster, set it up again "+
+			"with %s and all its values, on a blank disk or another export",
 			name, plaintext.And(gained), site.Command("--apply"))
 	case len(lost) > 0 && to.mounts == nil:
 		if force && to.device == "" {

@@ -78,6 +78,26 @@ func TestKilledDropIsFinishedWithoutASecondCopy(t *testing.T) {
 	s.lacks("the second run", second, "copy /srv/share")
 }
 
+// The service goes on after the commit, so the copy that the killed command has left in place is outdated.
+func TestKilledUpdateIsReversed(t *testing.T) {
+	killed := func(from, to string) *story {
+		s := newStory(t, serviceKind.script(from))
+		s.killsAt = "leave postgresql@15-main, postgresql to the cluster"
+		s.has("the first run", s.plays(serviceKind.on("a", to)), "interrupted")
+		return s
+	}
+	s := killed(twoDirs, oneDir)
+	s.has("after a drop", s.succeeds(serviceKind.on("a", twoDirs)), "copy /srv/share of a")
+	s = killed(oneDir, twoDirs)
+	s.has("after an addition", s.succeeds(serviceKind.on("a", oneDir)), "copy /srv/share back to a")
+
+	s = killed(twoDirs, oneDir)
+	s.succeeds("b takes over")
+	s.isRefused(serviceKind.on("b", twoDirs), "/srv/share on b is an empty mount point")
+	s.lacks("the drop, on the other machine", s.succeeds(serviceKind.on("b", "")), "copy /srv/share")
+	s.isRefused(serviceKind.on("b", twoDirs), "/srv/share was handed back to another machine")
+}
+
 func TestDirectoryComesBackFromTheMachineThatGotIt(t *testing.T) {
 	for name, then := range map[string]func(*story){
 		"the peer answers":   func(*story) {},

@@ -38,32 +38,35 @@ func (b HandBack) Run(ctx context.Context, h Host) error {
 type Retire struct {
 	Service Service
 	Dirs    []string // nil stands for all of them
+	Keeper  string   // the node that has got their data
 }
 
 func (r Retire) Run(ctx context.Context, h Host) error {
 	s := r.Service
 	if r.Dirs == nil {
-		return s.locked(ctx, h, s.checkMounted, s.retireAll, syncOp(s.Storage.Mount))
+		return s.locked(ctx, h, s.checkMounted, r.retireAll, syncOp(s.Storage.Mount))
 	}
 	ops := []operation{s.checkMounted}
 	for _, dir := range r.Dirs {
-		ops = append(ops, s.retire(dir))
+		ops = append(ops, r.retire(dir))
 	}
 	return s.locked(ctx, h, append(ops, syncOp(s.Storage.Mount))...)
 }
 
 // retireAll makes no directory, so it works on a full disk too.
-func (s Service) retireAll(ctx context.Context, h Host) error {
+func (r Retire) retireAll(ctx context.Context, h Host) error {
+	s := r.Service
 	if found, err := exists(s.onStorage(filesDir)); !found {
 		return err
 	}
-	return h.move(ctx, s.onStorage(filesDir), ReturnedPath(s.Storage.Mount, s.Node, "/"))
+	return h.move(ctx, s.onStorage(filesDir), ReturnedPath(s.Storage.Mount, r.Keeper, "/"))
 }
 
 // retire leaves in place what the cluster still mounts, since an update may replace a directory by a part of it.
-func (s Service) retire(dir string) operation {
+func (r Retire) retire(dir string) operation {
+	s := r.Service
 	return func(ctx context.Context, h Host) error {
-		stored, returned := StoredPath(s.Storage.Mount, dir), ReturnedPath(s.Storage.Mount, s.Node, dir)
+		stored, returned := StoredPath(s.Storage.Mount, dir), ReturnedPath(s.Storage.Mount, r.Keeper, dir)
 		if found, err := exists(stored); !found {
 			return err
 		}

@@ -31,7 +31,7 @@ func TestRetiredDirectoryCannotBeMounted(t *testing.T) {
 		m.dirs = []string{"/var/lib/app"}
 		m.withStorage("/var/lib/app", "/srv/shop/uploads")
 		m.write(m.disk+"/returned-to-b/srv/shop/uploads/order", "of an earlier time")
-		retire := Retire{m.Service, []string{"/srv/shop/uploads"}}
+		retire := Retire{m.Service, []string{"/srv/shop/uploads"}, m.Service.Node}
 		_ = try(retire)
 		must(m.T, m.do(retire))
 		m.wantFiles(map[string]int{
@@ -45,7 +45,7 @@ func TestRetireLeavesWhatTheClusterMounts(t *testing.T) {
 	m := newMachine(t, Shared)
 	m.dirs = []string{"/srv/shop/db", "/opt", "/var/mail"}
 	m.withStorage("/srv/shop", "/srv/shop/db", "/opt/app", "/var/mail")
-	must(t, m.do(Retire{m.Service, []string{"/srv/shop", "/opt/app", "/var/mail"}}))
+	must(t, m.do(Retire{m.Service, []string{"/srv/shop", "/opt/app", "/var/mail"}, m.Service.Node}))
 	m.wantFiles(map[string]int{
 		"/files/srv/shop/db/order": 1, "/files/opt/app/order": 1, "/files/var/mail/order": 1,
 		"/files/srv/shop/order": 0, "/returned-to-a/*": 1, "/returned-to-a/srv/shop/order": 1,
@@ -54,7 +54,7 @@ func TestRetireLeavesWhatTheClusterMounts(t *testing.T) {
 
 func TestRetireNeedsTheStorage(t *testing.T) {
 	m := newMachine(t, Shared)
-	wantError(t, m.do(Retire{Service: m.Service}), "is not mounted on a")
+	wantError(t, m.do(Retire{Service: m.Service, Keeper: m.Service.Node}), "is not mounted on a")
 }
 
 func TestRemovalRenamesOnAFullStorage(t *testing.T) {
@@ -63,7 +63,7 @@ func TestRemovalRenamesOnAFullStorage(t *testing.T) {
 	m.withStorage("/srv")
 	for n := 0; os.Mkdir(m.disk+"/filler"+string(rune('a'+n)), 0o700) == nil; n++ {
 	}
-	must(t, m.do(Retire{Service: m.Service}))
+	must(t, m.do(Retire{Service: m.Service, Keeper: m.Service.Node}))
 	m.wantFiles(map[string]int{"/files": 0, "/returned-to-a/srv/order": 1})
 }
 

@@ -144,7 +144,7 @@ func (p planner) undoSteps(here template.Side, by template.RemovalMode) []templa
 // leaveStorage returns the last steps for a storage whose data this machine has got. ids are its resources.
 func (p planner) leaveStorage(here template.Side, ids []string) []template.Step {
 	return []template.Step{
-		p.retireStep(here, "the data", nil),
+		p.retireStep(here, here.Node, "the data", nil),
 		{What: "stop and delete the storage's resources", Action: datastep.DeleteResources{IDs: ids}},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/form"
+	"systole/crm/view/lists"
 )
 
 // This file plans the update of a service. What must be copied is derived from the CIB and never from the saved answers,
@@ -61,7 +62,8 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	added, dropped := template.Without(v.Mounted(), mounted), template.Without(mounted, v.Mounted())
 	// The owner has deleted the resource of such a directory. Its data is still on the storage, and not here.
 	added = slices.DeleteFunc(added, func(dir string) bool {
-		return v.isSetAside(here.Machine, dir) && v.isOnStorage(p.Cluster, dir)
+		isStillInValues := slices.Contains(u.Stored.Values.(*Values).Mounted(), dir)
+		return isStillInValues && v.isSetAside(here.Machine, dir) && v.isOnStorage(p.Cluster, dir)
 	})
 	p.checkUpdate(units)
 	plan.Warnings = append(plan.Warnings, p.checkClients(u)...)
@@ -72,8 +74,10 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		return
 	}
 	pause, resume := p.pause(here, mounted)
-	// If the list of resources changes, the service is stopped meanwhile, with its storage still mounted.
-	needsPause := !slices.Equal(u.From.IDs("primitive"), u.To.IDs("primitive"))
+	// If the list of resources changes, the service is stopped meanwhile, with its storage still mounted. After an
+	// interrupted update, only the cluster's values show that it changes.
+	wanted := u.To.IDs("primitive")
+	needsPause := !slices.Equal(u.From.IDs("primitive"), wanted) || !slices.Equal(u.Stored.IDs("primitive"), wanted)
 	if !needsPause {
 		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
 	}
@@ -83,13 +87,19 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 	plan.Before = []template.Step{pause}
 	plan.Undo = []template.Step{resume}
-	copied, retired := p.leaving(here, dropped, template.Without(from.Mounted(), slices.Concat(mounted, v.Mounted())))
+	unmounted := template.Without(from.Mounted(), slices.Concat(mounted, v.Mounted()))
+	peer := p.PeerSide(here)
+	if withPeer := p.leftWith(peer, here, unmounted); len(withPeer) > 0 {
+		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, peer.Node, commaList(withPeer), withPeer))
+		unmounted = template.Without(unmounted, withPeer)
+	}
+	copied, retired := p.leaving(here, dropped, unmounted)
 	if len(copied) > 0 {
 		plan.Before = p.copyOut(here, copied, pause)
 		plan.Undo = append(plan.Undo, planner{common, from}.setAsideStep(here))
 	}
 	if len(retired) > 0 {
-		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, commaList(retired), retired))
+		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, here.Node, commaList(retired), retired))
 	}
 	if len(units) > 0 {
 		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
@@ -101,6 +111,13 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 			Action: datastep.CopyIn{Service: p.serviceOn(here), Dirs: added},
 		})
 	}
+}
+
+// leftWith returns the unmounted directories that an interrupted update has copied back to the peer, before the service moved here.
+func (p planner) leftWith(peer, here template.Side, unmounted []string) []string {
+	return lists.Filter(unmounted, func(dir string) bool {
+		return p.v.isOnStorage(p.Cluster, dir) && p.v.hasGotBack(peer.Machine, dir) && !p.v.hasGotBack(here.Machine, dir)
+	})
 }
 
 // leaving returns the directories that an update copies back to this machine, and those that it renames on the storage.
