@@ -13,7 +13,7 @@ import (
 )
 
 // fake is DRBD in a directory: `state` is what the kernel says, and the programs are scripts that change
-// it and write down how they were called.
+// it and write down how they were called. At the end of the test, the real drbdadm checks those calls (dryrun_test.go).
 type fake struct {
 	*testing.T
 	dir   string
@@ -44,12 +44,13 @@ func with(oldNew ...string) string { return strings.NewReplacer(oldNew...).Repla
 
 const script = `#!/bin/sh
 cd DIR
-echo "${0##*/} $*" >> calls
+echo "${0##*/} $*" >> calls; echo "${0##*/} $*" >> all-calls
 case "${0##*/} $1" in
 "drbdsetup events2") cat state; [ "$2" = --now ] && exit; until [ -e news ]; do sleep 0.01; done; cat news; exec sleep 60 ;;
 "drbdsetup primary") if [ -s refusals ]; then sed -i 1d refusals; echo "State change failed: (-1) Multiple primaries not allowed by config" >&2; exit 11; fi
 	sed -i '1s/role:Secondary/role:Primary/' state; [ "$3" != --force ] || sed -i 's/ disk:Outdated/ disk:UpToDate/' state ;;
 "drbdadm get-gi") cat gi ;;
+"drbdadm sh-minor") sed -n 's/.* minor:\([0-9]*\).*/\1/p' up ;;
 "drbdsetup secondary") if [ -s refusals ]; then sed -i 1d refusals; echo "State change failed: (-12) Device is held open by someone" >&2; exit 11; fi
 	sed -i '1s/role:Primary/role:Secondary/' state ;;
 "drbdsetup show") [ ! -e shown ] || cat shown ;;
@@ -62,6 +63,7 @@ esac
 func newFake(t *testing.T, state string) *fake {
 	t.Helper()
 	f := &fake{T: t, dir: t.TempDir(), attributes: map[string]map[string]string{"a": {}, "b": {}}, timeout: time.Minute}
+	t.Cleanup(f.dryRunCalls)
 	f.write("state", state)
 	f.write("up", together)
 	f.write("version", "version: 8.4.11 (api:1/proto:86-101)\n")

@@ -29,6 +29,24 @@ func (m mirror) generations(ctx context.Context) (generations, error) {
 	return generations(strings.TrimSpace(out)), err
 }
 
+// editGenerations changes the given fields in every volume of a disk that is down.
+func (m mirror) editGenerations(ctx context.Context, fields string) error {
+	// DRBD refuses to edit metadata that a crash has left behind, until the activity log has been applied.
+	if err := m.adm(ctx, "apply-al", m.name); err != nil {
+		return err
+	}
+	minors, err := m.admOutput(ctx, "sh-minor", m.name)
+	if err != nil {
+		return err
+	}
+	for minor := range strings.FieldsSeq(minors) { // unlike the other commands, set-gi takes a single volume
+		if err := m.adm(ctx, "--", "--force", fields, "set-gi", "minor-"+minor); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // allVolumes reports whether there are volumes, and the fields of each satisfy the predicate.
 func (g generations) allVolumes(holds func(fields []string) bool) bool {
 	lines := strings.Fields(string(g))

@@ -66,11 +66,7 @@ func (m mirror) yieldToPeer(ctx context.Context, onDisk generations) error {
 		return nil
 	case onDisk.crashedAsPrimary() && peerIsBetter:
 		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
-		// DRBD refuses to edit metadata that a crash has left behind, until the activity log has been applied.
-		if err := m.adm(ctx, "apply-al", m.name); err != nil {
-			return err
-		}
-		return m.adm(ctx, "--", "--force", markInconsistent, "set-gi", m.name)
+		return m.editGenerations(ctx, markInconsistent)
 	case isRolledBack:
 		_ = m.adm(ctx, "outdate", m.name) // DRBD refuses that only for a disk that is in an even worse state
 	}

@@ -188,10 +188,17 @@ func TestCrashedPrimaryYieldsOnlyToAPeerThatHasEverything(t *testing.T) {
 		f := newStandby(t)
 		f.attributes["b"] = c.peer
 		f.crashTo(c.gi)
-		if yields := f.called("::::0 set-gi r0\ndrbdadm adjust r0"); yields != c.yields {
+		if yields := f.called("::::0 set-gi minor-7\ndrbdadm adjust r0"); yields != c.yields {
 			t.Errorf("%s: yields %t", name, yields)
 		}
 	}
+}
+
+func TestEveryVolumeOfACrashedPrimaryYields(t *testing.T) {
+	f := newStandby(t)
+	f.write("up", second(upToDate, upToDate))
+	f.crashTo(giPrimary + "\n" + giPrimary)
+	f.expectCall("::::0 set-gi minor-7\ndrbdadm -- --force ::::0 set-gi minor-8\ndrbdadm adjust r0")
 }
 
 func TestUnverifiedDiskIsPromotedWithItsPeersData(t *testing.T) {
