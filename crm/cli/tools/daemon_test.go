@@ -87,7 +87,7 @@ func (d *standIn) Propose(_ context.Context, p api.Proposal) (api.ProposeReply, 
 	defer d.note("propose")()
 	data, err := cib.Parse([]byte(p.Operations[0].XML))
 	if err == nil {
-		d.now, err = d.now.Apply([]cib.Op{{Kind: cib.OpKind(p.Operations[0].Op), Data: data}}, nil, cib.Stamp{})
+		d.now, err = d.now.Apply([]cib.Op{{Kind: cib.OpKind(p.Operations[0].Op), Section: p.Operations[0].Section, Data: data}}, nil, cib.Stamp{})
 	}
 	return api.ProposeReply{Version: d.now.Version().String()}, err
 }

@@ -52,17 +52,23 @@ func drbdHandler(name, about string, do func(mirror, *program) error, kernel drb
 				ctx, cancel := context.WithTimeout(p.Ctx, *wait)
 				defer cancel()
 				p.Ctx = ctx
-				var err error
-				if m.localNode, err = p.localNode(); err != nil {
-					return err
-				}
-				if m.calledByDRBD(p) {
-					kernel.RecordHandler() // record that the handler works: DRBD started it, and it reached the daemon
-				}
 				return do(m, p)
 			})
 		},
 	}
+}
+
+// learnLocalNode asks the daemon for this node's name, unless that is known already.
+func (m *mirror) learnLocalNode(p *program) (err error) {
+	if m.localNode != "" {
+		return nil
+	}
+	defer func(whole context.Context) { p.Ctx = whole }(p.Ctx) // the timeout is for this request only
+	defer p.setTimeout(requestTimeout)()
+	if m.localNode, err = p.localNode(); err == nil && m.calledByDRBD(p) {
+		m.kernel.RecordHandler() // record that the handler works: DRBD started it, and it reached the daemon
+	}
+	return err
 }
 
 // calledByDRBD reports whether DRBD, and not the agent, has started the handler. DRBD 9 passes only the peer's address.
@@ -93,10 +99,11 @@ func spawnSelf(env string) error {
 	return cmd.Start()
 }
 
-// These exit statuses of the fence-peer handler mean that the peer's data is outdated, or that the peer is powered off.
+// These are the exit statuses of the fence-peer handler on which DRBD acts. On any other, it changes nothing.
 const (
-	peerOutdated exit.Code = 4
-	peerFenced   exit.Code = 7
+	peerInconsistent exit.Code = 3 // the lowest of them
+	peerOutdated     exit.Code = 4
+	peerFenced       exit.Code = 7 // the peer is powered off; the highest of them
 )
 
 const (
@@ -105,6 +112,9 @@ const (
 	longestHandlerPause = time.Second
 	// requestTimeout bounds a request to the cluster, so that a handler soon checks DRBD again.
 	requestTimeout = 5 * time.Second
+	// promotionDaemonTimeout is how long a promotion waits for an absent daemon. It outlasts a restart, but lets an
+	// administrator force a promotion while the cluster is switched off. A primary waits as long as --timeout allows.
+	promotionDaemonTimeout = 15 * time.Second
 )
 
 // mirror is a DRBD resource, as seen from this node.
@@ -114,39 +124,56 @@ type mirror struct {
 	peers               []string
 }
 
-// fence takes the hold as soon as no other node can be in the promoted role. It gives up if DRBD no longer needs it.
+// fence takes the hold, and tells DRBD the result. It is the only source of the statuses on which DRBD acts.
+func (m mirror) fence(p *program) error {
+	answer, err := m.awaitHold(p)
+	if err == nil {
+		return cmdline.ExitSilently(answer)
+	}
+	if code := exit.Of(err); code >= peerInconsistent && code <= peerFenced { // a denied socket has the status 4
+		return exit.With(exit.Error, err)
+	}
+	return err
+}
+
+// awaitHold takes the hold as soon as no other node can be in the promoted role, and returns the exit status for DRBD.
+// It gives up if DRBD no longer needs the hold. It repeats whatever fails to answer, because DRBD asks only once, and a
+// primary's writes may be waiting.
 //
 // The order matters: DRBD's state is read after the CIB, and the write fails if the CIB has changed since. Otherwise this
 // node could be demoted after the check, and still take the hold.
-func (m mirror) fence(p *program) error {
+func (m mirror) awaitHold(p *program) (exit.Code, error) {
 	wasPromoted := false // DRBD also calls the handler on a secondary that it is about to promote
 	for {
-		c, retryErr := p.readWithTimeout()
-		disk, err := m.kernel.State(p.Ctx, m.resource)
-		if err != nil && !wasPromoted {
-			return err
+		var c *cib.CIB
+		retryErr := m.learnLocalNode(p)
+		if retryErr == nil {
+			c, retryErr = p.readWithTimeout()
 		}
+		disk, err := m.kernel.State(p.Ctx, m.resource)
 		if err == nil {
 			if why := reasonToSkip(disk, wasPromoted); why != "" {
-				return exit.Errorf(exit.Error, "%s: %s, so this node will not block the promotion of its peer", m.resource, why)
+				return 0, exit.Errorf(exit.Error, "%s: %s, so this node will not block the promotion of its peer", m.resource, why)
 			}
 			wasPromoted = disk.Promoted()
 		}
-		retryErr = cmp.Or(retryErr, err) // a primary's writes may be waiting, so one failed read is no reason to give up
+		retryErr = cmp.Or(retryErr, err)
 		if retryErr == nil {
-			change, exitCode, err := m.takeHold(c, time.Now())
+			change, answer, err := m.takeHold(c, time.Now())
 			if err == nil {
 				err = p.writeWithTimeout(change)
 			} else if exit.Of(err) != exit.TempFail {
-				return err
+				return 0, err
 			}
 			if err == nil {
-				return cmdline.ExitSilently(exitCode)
+				return answer, nil
 			}
 			retryErr = err
 		}
-		if !wake.Sleep(p.Ctx, retryAfter(retryErr, time.Since(p.now))) {
-			return fmt.Errorf("%s: %w", m.resource, retryErr)
+		waited := time.Since(p.now)
+		isPromotionByHand := !wasPromoted && m.localNode == "" && waited > promotionDaemonTimeout
+		if isPromotionByHand || !wake.Sleep(p.Ctx, retryAfter(retryErr, waited)) {
+			return 0, fmt.Errorf("%s: %w", m.resource, retryErr)
 		}
 	}
 }
@@ -242,6 +269,9 @@ func (m mirror) hold(clone string) pair.Hold { return pair.NewHold(m.resource, c
 // hold, and this write fails its version check. The other node may be disconnected without knowing it yet, so it first watches
 // the mirror for as long as DRBD needs to detect a lost connection.
 func (m mirror) unfence(p *program) error {
+	if err := m.learnLocalNode(p); err != nil {
+		return err
+	}
 	for {
 		c, err := p.src.Read(p.Ctx)
 		if err != nil {

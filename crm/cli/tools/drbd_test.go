@@ -1,6 +1,9 @@
 package tools
 
 import (
+	"context"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,8 +11,11 @@ import (
 	"time"
 
 	"systole/agents/drbd"
+	"systole/crm/api"
 	"systole/crm/api/exit"
+	"systole/crm/cli"
 	"systole/crm/config/cib"
+	"systole/crm/service/apiserver"
 )
 
 // twoSides is a mirror on a, promoted, and b.
@@ -218,4 +224,114 @@ func TestHandlerEndsWithItsReason(t *testing.T) {
 		s.fence(1, why)
 		s.held("")
 	}
+}
+
+// diskWriting is a primary that has lost its peer. With fencing, its writes wait for the handler's answer.
+var diskWriting = strings.Replace(diskAlone, "Secondary", "Primary", 1)
+
+// withoutDaemon has the side call a socket that does not exist yet, as the kernel would: without the node's name.
+// It returns a script that makes the daemon appear.
+func (s side) withoutDaemon() (daemon *standIn, appear string) {
+	daemon = s.serve()
+	socket := s.env["SYSTOLE_SOCKET"]
+	delete(s.env, "CRM_meta_on_node")
+	s.env["SYSTOLE_SOCKET"] = socket + "2"
+	return daemon, "ln -sf " + socket + " " + socket + "2"
+}
+
+// beforeEachLook has a script run whenever the handler reads DRBD's state. $n counts those calls, from 1.
+func (s side) beforeEachLook(script string) {
+	text := "#!/bin/sh\ncd " + filepath.Dir(s.kernel.Setup) + "\necho >>looks; n=$(wc -l <looks)\n" + script + "\ncat disk\n"
+	if err := os.WriteFile(s.kernel.Setup, []byte(text), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// DRBD does not ask a second time, so a handler that gave up would leave the writes suspended.
+func TestHandlerWaitsForTheDaemon(t *testing.T) {
+	for name, script := range map[string]string{
+		"it is absent at first":      "[ $n != 2 ] || APPEAR",
+		"it restarts before a write": "case $n in 1|4) APPEAR ;; 2) rm SOCKET ;; esac",
+		"DRBD fails to answer once":  "[ $n != 1 ] || { APPEAR; exit 20; }",
+	} {
+		s := newSide(t, "a", twoSides, diskWriting)
+		daemon, appear := s.withoutDaemon()
+		s.beforeEachLook(strings.NewReplacer("APPEAR", appear, "SOCKET", s.env["SYSTOLE_SOCKET"]).Replace(script))
+		s.fence(4, "")
+		if reply, _ := daemon.CIB(t.Context(), false); !strings.Contains(reply.XML, `operation="ne" value="a"`) {
+			t.Errorf("%s: there is no hold", name)
+		}
+	}
+}
+
+func TestHandlerWithoutDaemonEndsWithItsReason(t *testing.T) {
+	s := newSide(t, "a", twoSides, diskWriting)
+	s.withoutDaemon()
+	s.beforeEachLook("[ $n != 2 ] || sed -i s/Primary/Secondary/ disk")
+	s.fence(1, "has been demoted")
+}
+
+// "drbdadm primary --force" must work while the cluster is switched off, and DRBD first waits for the handler.
+func TestPromotionByHandDoesNotWaitForTheDaemon(t *testing.T) {
+	afterALongWait := func(m mirror, p *program) error {
+		p.now = p.now.Add(-time.Minute)
+		return m.fence(p)
+	}
+	for disk, want := range map[string]int{diskAlone: 102, diskWriting: 4} {
+		s := newSide(t, "a", twoSides, disk)
+		_, appear := s.withoutDaemon()
+		s.beforeEachLook(appear)
+		s.play(drbdHandler("drbd-fence-peer", "", afterALongWait, s.kernel).Run, step{"", want, ""})
+	}
+}
+
+// On the statuses 3 to 7, DRBD resumes the writes or outdates its own disk.
+func TestNoFailureOfTheHandlerIsAnAnswer(t *testing.T) {
+	refusing := func(code exit.Code) func(side) {
+		return func(s side) {
+			s.withoutDaemon()
+			listener, err := net.Listen("unix", s.env["SYSTOLE_SOCKET"])
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := &http.Server{Handler: apiserver.Handler{Backend: refusal{code: code}, Access: apiserver.Access{UID: os.Getuid()}}.Routes()}
+			server.ConnContext = apiserver.ConnContext
+			go server.Serve(listener)
+			t.Cleanup(func() { server.Close() })
+		}
+	}
+	failures := map[string]func(side){
+		"no daemon":   func(s side) { s.withoutDaemon() },
+		"no resource": func(s side) { delete(s.env, "DRBD_RESOURCE") },
+		"no DRBD":     func(s side) { os.Remove(s.kernel.Setup) },
+		"DRBD fails":  func(s side) { s.beforeEachLook("exit 4") },
+	}
+	for code := exit.Unimplemented; code <= exit.NotRunning; code++ { // among them is that of a denied socket
+		failures["refused with "+code.Name()] = refusing(code)
+	}
+	for name, fail := range failures {
+		s := newSide(t, "a", twoSides, diskWriting)
+		fail(s)
+		handler := drbdHandler("drbd-fence-peer", "", mirror.fence, s.kernel).Run
+		signalled := func(ctx context.Context, stdio *cli.IO, args []string) int {
+			ctx, cancel := context.WithCancel(ctx)
+			defer time.AfterFunc(150*time.Millisecond, cancel).Stop()
+			return handler(ctx, stdio, args)
+		}
+		for args, run := range map[string]cli.Program{"--timeout 150ms": handler, "--timeout never": handler, "--timeout 720h": signalled} {
+			if code, _, message := s.call(run, args); code == 0 || code >= 3 && code <= 7 || message == "" {
+				t.Errorf("%s, %s: status %d, message %q", name, args, code, message)
+			}
+		}
+	}
+}
+
+// refusal is a daemon that refuses to answer, with an exit status.
+type refusal struct {
+	apiserver.Backend
+	code exit.Code
+}
+
+func (r refusal) Status(context.Context) (api.Status, error) {
+	return api.Status{}, &api.Error{Code: int(r.code), Message: "refused"}
 }
