@@ -36,7 +36,7 @@ func mirrorCommand() *shell.Command {
 			"protect adds a generated shared secret and a verify-alg to its file on all nodes, or on the given ones, " +
 			"without disconnecting it; templates do that themselves. " +
 			"accept-loss promotes the remaining disk after the node with the newest data has been confirmed off, " +
-			"and first says from when writes are lost.",
+			"and first says from when writes may be lost.",
 		Example: "crm cluster mirror protect r0\ncrm cluster mirror accept-loss site",
 	}
 }
@@ -135,7 +135,7 @@ func acceptLoss(ctx context.Context, c *shell.Call, name string) error {
 	if err != nil {
 		return err
 	}
-	c.IO.Printf("Whatever the other machine has written to the mirror %s since %s will be lost.\n",
+	c.IO.Printf("Whatever the other machine has written to the mirror %s since %s may be lost.\n",
 		name, readiness.Moment(disk.Apart))
 	if c.DryRun() {
 		return nil
