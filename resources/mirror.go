@@ -6,8 +6,8 @@ type MirrorFact string
 
 // The facts. Times are in RFC 3339.
 const (
-	// MirrorUnverified is "true" until a disk that has returned without a clean stop has been compared with its peer,
-	// and until one that was restored from a snapshot is being copied from its peer.
+	// MirrorUnverified is "true" until a disk that has returned without a clean stop has been compared with its peer.
+	// It is "rolled-back" until one that was restored from a snapshot is being copied from its peer.
 	MirrorUnverified MirrorFact = "unverified"
 	// MirrorApart is the time since which a standby's disk may lack its peer's writes.
 	MirrorApart MirrorFact = "apart"

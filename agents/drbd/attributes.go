@@ -35,9 +35,11 @@ func (m mirror) scoreOf(node string) int {
 type peerFacts struct {
 	score        int       // the highest promotion score
 	untrusted    bool      // one of the disks is unverified or rolled back; see [trust]
+	rolledBack   bool      // one of the disks is rolled back
 	foundEqualAt time.Time // when the latest comparison of the disks ended
 }
 
+// isTrustedAndPromotable is false if the cluster has not answered, because the peer then has no score.
 func (p peerFacts) isTrustedAndPromotable() bool { return p.score > 0 && !p.untrusted }
 
 // peerFacts returns the zero value if the cluster has not answered.
@@ -47,7 +49,9 @@ func (m mirror) peerFacts() (p peerFacts) {
 			continue
 		}
 		p.score = max(p.score, m.scoreOf(node))
-		p.untrusted = p.untrusted || attrs[resources.MirrorUnverified.Attribute(m.name)] != ""
+		distrust := attrs[resources.MirrorUnverified.Attribute(m.name)]
+		p.untrusted = p.untrusted || distrust != ""
+		p.rolledBack = p.rolledBack || distrust == unverifiedFact[rolledBack]
 		equalAt, _ := time.Parse(time.RFC3339, attrs[resources.MirrorEqual.Attribute(m.name)]) // zero if it is not set
 		if equalAt.After(p.foundEqualAt) {
 			p.foundEqualAt = equalAt
@@ -59,18 +63,18 @@ func (m mirror) peerFacts() (p peerFacts) {
 // atOnce is the delay of a change that the cluster must not postpone.
 const atOnce time.Duration = 0
 
+// unverifiedFact has the values of [resources.MirrorUnverified].
+var unverifiedFact = map[trust]string{trusted: "", unverified: "true", rolledBack: "rolled-back"}
+
 // publish brings this node's attributes in line with its [record]. An empty value removes an attribute.
 func (m mirror) publish(ctx context.Context, s State) {
 	r := m.record
-	untrusted, apartSince, apartDelay := "", m.apartFact(s), atOnce
-	if r.Trust != trusted {
-		untrusted = "true"
-	}
+	apartSince, apartDelay := m.apartFact(s), atOnce
 	if s.Promoted() {
 		// A change right after a promotion would make the cluster plan again, and delay the failover.
 		apartDelay = scoreDelay
 	}
-	m.setFact(ctx, resources.MirrorUnverified, untrusted, atOnce)
+	m.setFact(ctx, resources.MirrorUnverified, unverifiedFact[r.Trust], atOnce)
 	m.setFact(ctx, resources.MirrorApart, apartSince, apartDelay)
 	m.setFact(ctx, resources.MirrorEqual, timeText(r.FoundEqualAt), atOnce)
 	if apartSince == "" { // an accepted loss no longer applies

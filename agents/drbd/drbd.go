@@ -301,10 +301,7 @@ func (m mirror) promote(ctx context.Context) error {
 		if first {
 			m.dropDeadPrimary(ctx, s)
 		}
-		refused := m.preferPeersData(ctx, s)
-		if refused == nil {
-			refused = m.setRole(ctx, primary, m.name, s, options...)
-		}
+		refused := m.setRole(ctx, primary, m.name, s, options...)
 		if refused == nil {
 			break
 		}
@@ -324,9 +321,10 @@ func (m mirror) promote(ctx context.Context) error {
 	return nil
 }
 
-// promotionBlocker is [State.promotionBlocker], with what only the agent knows.
+// promotionBlocker is [State.promotionBlocker], with what only the agent knows. A disk that is merely unverified is
+// promoted as it is, because nothing is known against it.
 func (m mirror) promotionBlocker(s State) error {
-	if m.record.Trust == rolledBack && !s.seesUpToDatePeer() {
+	if m.record.Trust == rolledBack {
 		return errors.New("its disk was restored from a snapshot")
 	}
 	return s.promotionBlocker()
@@ -336,6 +334,10 @@ func (m mirror) demote(ctx context.Context) error {
 	s, err := m.requireUp(ctx)
 	if err != nil {
 		return err
+	}
+	if c := &m.record.Comparison; c.hasOpenSlice() { // otherwise no write to disk delays the failover
+		c.forgetSlice()
+		m.saveRecord()
 	}
 	return m.stepDown(ctx, s)
 }
@@ -428,6 +430,9 @@ func (m mirror) monitor(ctx context.Context) error {
 func (m mirror) observe(ctx context.Context, s State) {
 	m.reviseTrust(s)
 	m.recordConnection(ctx, s)
+	if !s.Whole() || !s.hasPrimary() {
+		m.record.Comparison.forgetSlice()
+	}
 }
 
 // report saves the record, and tells the cluster what follows from it.

@@ -285,6 +285,15 @@ func TestScoresThatWait(t *testing.T) {
 	}
 }
 
+func TestStopOutdatesOnlyBesideAPrimary(t *testing.T) {
+	for state, outdates := range map[string]bool{standby: true, together: false, lost: false} {
+		f := newFake(t, state)
+		if f.does("stop", resources.OK, "stop_outdates_secondary=true"); f.called("outdate r0") != outdates {
+			t.Errorf("want outdating %t in\n%s", outdates, state)
+		}
+	}
+}
+
 func TestWrongParameters(t *testing.T) {
 	f := newFake(t, together)
 	for _, p := range []string{"drbd_resource=", "drbd_resource=--all", "adjust_master_score=1 2 3", "adjust_master_score=4 3 2 1", "adjust_master_score=a b c d", "connect_only_after_promote=true"} {

@@ -70,6 +70,9 @@ func hasDrbdadm() bool {
 	return err == nil
 }
 
+// otherResource matches the names that some tests use in place of r0.
+var otherResource = regexp.MustCompile(` (other|test\d+)$`)
+
 // dryRunCalls checks every call of the fake's drbdadm. Without the real one, TestDrbdadmAcceptsTheOtherCommands
 // reports the skip.
 func (f *fake) dryRunCalls() {
@@ -79,8 +82,8 @@ func (f *fake) dryRunCalls() {
 	all, _ := os.ReadFile(filepath.Join(f.dir, "all-calls"))
 	for call := range strings.Lines(string(all)) {
 		arguments, isDrbdadm := strings.CutPrefix(strings.TrimSpace(call), "drbdadm ")
-		if isDrbdadm && arguments != "dump other" { // TestLife names a resource that does not exist
-			requireAccepted(f.T, f.dir, arguments)
+		if isDrbdadm {
+			requireAccepted(f.T, f.dir, otherResource.ReplaceAllString(arguments, " r0"))
 		}
 	}
 }

@@ -20,8 +20,11 @@ const (
 	wasPrimaryField = 6
 )
 
-// markInconsistent is the argument of "drbdadm set-gi" that clears the flag "consistent", and keeps all other fields.
-const markInconsistent = "::::0"
+// These are arguments of "drbdadm set-gi", which keeps every field that is left empty.
+const (
+	markInconsistent      = "::::0"    // clears the flag "consistent"
+	markOutdatedSecondary = ":::::0:0" // clears the flags "was-up-to-date" and "was-primary"
+)
 
 // generations reads the generation identifiers of this node's disk.
 func (m mirror) generations(ctx context.Context) (generations, error) {

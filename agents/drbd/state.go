@@ -21,11 +21,15 @@ type State struct {
 	Alone     bool     // a connection is StandAlone: down, and not retried
 	// Size is that of the largest volume, and OutOfSync how much DRBD knows to differ between the disks, both in KiB.
 	Size, OutOfSync int64
+	// Read is how many KiB DRBD has read from the local disks since it attached them, if CountsReads is true.
+	Read        int64
+	CountsReads bool
 }
 
 // Volume is one device of a resource.
 type Volume struct {
 	Minor, Disk string
+	Size        int64  // in KiB
 	Role        string // the volume's own role in DRBD 8; "" if State.Role applies
 	Quorum      bool   // it has DRBD's quorum, or needs none
 	Client      bool   // it is meant to have no disk here
@@ -135,6 +139,8 @@ func (s State) peerUnknown() bool {
 
 func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 
+func (s State) hasPrimary() bool { return s.Promoted() || s.peerPromoted() }
+
 // promotionBlocker returns why this side could not write as the primary; nil if DRBD may allow it. I/O that is suspended for
 // the fence-peer handler, as after each loss of the peer, or by an administrator's suspend-io, does not count.
 func (s State) promotionBlocker() error {
@@ -194,9 +200,10 @@ func parse(out string) (s State, err error) {
 			}
 		case "device":
 			s.Size = max(s.Size, number(has["size"]))
+			s.Read, s.CountsReads = s.Read+number(has["read"]), has["read"] != ""
 			numbers = append(numbers, has["volume"])
 			s.Volumes = append(s.Volumes, Volume{Minor: has["minor"], Disk: has["disk"], Client: has["client"] == "yes",
-				Quorum: cmp.Or(has["quorum"], "yes") == "yes"})
+				Quorum: cmp.Or(has["quorum"], "yes") == "yes", Size: number(has["size"])})
 		case "connection":
 			s.Peers = append(s.Peers, has["role"])
 			s.Alone = s.Alone || has["connection"] == "StandAlone"

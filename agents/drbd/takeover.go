@@ -71,17 +71,15 @@ func (m mirror) peerDead(ctx context.Context) bool { return m.onlyInstance(ctx) 
 
 func (m mirror) resetConnection(ctx context.Context) { m.reconnect(ctx, "--force") }
 
-// reconnect ends the connection and offers a new one. It reports whether both have worked.
-func (m mirror) reconnect(ctx context.Context, options ...string) bool {
+// reconnect ends the connection and offers a new one. An error is only logged.
+func (m mirror) reconnect(ctx context.Context, options ...string) {
 	disconnectErr := m.adm(ctx, slices.Concat([]string{"disconnect"}, options, []string{m.name})...)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectTimeout)
 	defer cancel()
 	connectErr := m.adm(ctx, "connect", m.name) // so that the peer can reconnect when it returns
-	err := errors.Join(disconnectErr, connectErr)
-	if err != nil {
+	if err := errors.Join(disconnectErr, connectErr); err != nil {
 		m.cfg.Log.Warn("cannot reset the DRBD connection", "rsc", m.op.Resource, "err", err)
 	}
-	return err == nil
 }
 
 // onlyInstance reports whether the cluster has proof that the resource runs on no other node.

@@ -55,7 +55,9 @@ func (t Tools) State(ctx context.Context, resource string) (State, error) {
 }
 
 // rolePerVolume reports whether this is DRBD 8, where a role belongs to a device and not to the resource.
-func (t Tools) rolePerVolume() bool {
+func (t Tools) rolePerVolume() bool { return t.isVersion8() }
+
+func (t Tools) isVersion8() bool {
 	v, _ := t.version()
 	return strings.HasPrefix(v, "8.")
 }

@@ -2,7 +2,6 @@ package drbd
 
 import (
 	"context"
-	"fmt"
 	"slices"
 )
 
@@ -45,6 +44,7 @@ func (m mirror) examineDisk(ctx context.Context) error {
 		m.distrust(unverified, "it was not stopped cleanly")
 	}
 	m.handleRollback()
+	r.Comparison.forgetSlice()
 	m.noteApartSince(r.lastInSync) // the peer may have written while this side was down
 	r.UpInBoot, r.GenerationsAtStop = m.bootID(), ""
 	m.saveRecord()
@@ -60,13 +60,15 @@ func (m mirror) examineDisk(ctx context.Context) error {
 // onDisk are the generation identifiers that the disk has now.
 func (m mirror) yieldToPeer(ctx context.Context, onDisk generations) error {
 	isRolledBack := m.record.Trust == rolledBack
-	peerIsBetter := isRolledBack || m.peerFacts().isTrustedAndPromotable()
 	switch {
 	case !onDisk.neverWroteAlone(): // it may have writes that the peer lacks, and those must not be given up
 		return nil
-	case onDisk.crashedAsPrimary() && peerIsBetter:
+	case onDisk.crashedAsPrimary() && m.peerFacts().isTrustedAndPromotable():
 		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
 		return m.editGenerations(ctx, markInconsistent)
+	case onDisk.crashedAsPrimary() && isRolledBack:
+		// No better disk is known to exist, so this one stays complete. DRBD copies nothing from a former secondary.
+		return m.editGenerations(ctx, markOutdatedSecondary)
 	case isRolledBack:
 		_ = m.adm(ctx, "outdate", m.name) // DRBD refuses that only for a disk that is in an even worse state
 	}
@@ -103,30 +105,17 @@ func (m mirror) reviseTrust(s State) {
 		r.Trust = unverified
 	case r.Trust == trusted && slices.ContainsFunc(s.Volumes, Volume.lostDisk):
 		m.distrust(unverified, "it has been detached")
+	case r.Trust == unverified && !s.Promoted() && s.differsWidely() && m.peerFacts().isTrustedAndPromotable():
+		m.distrust(rolledBack, "it lacks writes that DRBD does not know of")
 	}
 }
 
-// copyFromPeer has DRBD overwrite the whole disk. From here on, DRBD itself knows that the disk is not current,
-// so its statement is trusted again, although the copy has only begun.
+// copyFromPeer has DRBD overwrite a disk that was rolled back. From here on, DRBD itself knows that the disk is not
+// current, so its statement is trusted again, although the copy has only begun.
 func (m mirror) copyFromPeer(ctx context.Context) error {
 	if err := m.adm(ctx, "invalidate", m.name); err != nil {
 		return err
 	}
 	m.record.Trust, m.record.Comparison = trusted, comparison{}
 	return nil
-}
-
-// preferPeersData makes a disk that is about to be promoted serve its peer's data, if only the peer's disk is trusted.
-// DRBD reads from the peer until the copy is complete.
-func (m mirror) preferPeersData(ctx context.Context, s State) error {
-	isUntrustedStandby := m.record.Trust != trusted && !s.Promoted()
-	peerIsCurrentStandby := s.seesUpToDatePeer() && !s.peerPromoted()
-	if !isUntrustedStandby || !peerIsCurrentStandby || m.peerFacts().untrusted {
-		return nil
-	}
-	if !s.Whole() { // a disk is overwritten only while DRBD takes both for equal, or writes could be lost
-		return fmt.Errorf("%s has not been compared with its peer, and is still syncing", m.name)
-	}
-	defer m.saveRecord()
-	return m.copyFromPeer(ctx)
 }

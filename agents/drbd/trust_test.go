@@ -2,6 +2,7 @@ package drbd
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,6 +37,42 @@ func newStandby(t *testing.T) *fake {
 	f.attributes["b"]["master-disk"] = "10000"
 	f.does("monitor", resources.OK)
 	return f
+}
+
+// These derive other states from standby.
+func demoted(s string) string { return strings.Replace(s, "role:Primary", "role:Secondary", 1) }
+func promoted(s string) string {
+	return strings.Replace(demoted(s), "role:Secondary", "role:Primary", 1)
+}
+func verifying(s string) string { return strings.Replace(s, "Established", "VerifyS", 1) }
+func differing(kib int, s string) string {
+	return strings.Replace(s, "out-of-sync:0", fmt.Sprint("out-of-sync:", kib), 1)
+}
+
+// unverifiedPeer has the attributes of a primary whose disk has yet to be compared.
+var unverifiedPeer = map[string]string{"master-disk": "1000000", "drbd-r0-unverified": "true"}
+
+// newUnverifiedStandby returns a node that has crashed, and has started the first slice of its comparison.
+func newUnverifiedStandby(t *testing.T) *fake {
+	f := newStandby(t)
+	f.crashTo(giConnected)
+	f.attributes["b"]["master-disk"] = "1000000"
+	f.does("monitor", resources.Degraded)
+	f.expectCall(firstSlice)
+	return f
+}
+
+const (
+	firstSlice  = "--start=0 --stop=2097152 verify r0"
+	secondSlice = "--start=2097152 --stop=4194304 verify r0"
+)
+
+// expectNoCopy fails the test if a command since the last look makes DRBD overwrite either disk.
+func (f *fake) expectNoCopy(when string) {
+	f.Helper()
+	if calls := f.calls(); strings.Contains(calls, "invalidate") || strings.Contains(calls, "disconnect") {
+		f.Errorf("%s: a disk is overwritten:\n%s", when, calls)
+	}
 }
 
 // crashTo has the node come back with a disk that has these generation identifiers.
@@ -109,7 +146,7 @@ func TestLargeDifferencesEndTheComparison(t *testing.T) {
 	f := newStandby(t)
 	f.crashTo(giConnected)
 	f.does("monitor", resources.Degraded)
-	f.write("state", strings.Replace(standby, "out-of-sync:0", "out-of-sync:80000", 1))
+	f.write("state", differing(80000, standby))
 	f.runs("monitor", resources.OK)
 	f.expectCall("invalidate r0")
 }
@@ -201,15 +238,45 @@ func TestEveryVolumeOfACrashedPrimaryYields(t *testing.T) {
 	f.expectCall("::::0 set-gi minor-7\ndrbdadm -- --force ::::0 set-gi minor-8\ndrbdadm adjust r0")
 }
 
-func TestUnverifiedDiskIsPromotedWithItsPeersData(t *testing.T) {
-	for state, invalidates := range map[string]bool{together: true, lost: false} {
+// The owner may have restored this disk because the peer is gone, so it must stay complete.
+func TestRolledBackPrimaryIsKeptWithoutASuccessor(t *testing.T) {
+	for name, peer := range map[string]map[string]string{"gone": nil, "unverified": unverifiedPeer} {
 		f := newStandby(t)
-		f.crashTo(giConnected)
+		f.attributes["b"], f.rollback = peer, 7
+		f.write("up", lost)
+		f.crashTo(giPrimary)
+		if calls := f.calls(); !strings.Contains(calls, "--force :::::0:0 set-gi") || strings.Contains(calls, "--force ::::0 ") {
+			t.Errorf("the peer is %s: the disk must be outdated, and no source, but stay consistent:\n%s", name, calls)
+		}
+	}
+}
+
+func TestUnverifiedDiskIsPromotedAsItIs(t *testing.T) {
+	for name, state := range map[string]string{
+		"between two slices":  demoted(standby),
+		"during a slice":      verifying(demoted(standby)),
+		"after a few blocks":  differing(8, verifying(demoted(standby))),
+		"while it catches up": with(" disk:UpToDate", " disk:Inconsistent", "Established", "SyncTarget"),
+		"alone":               lost,
+	} {
+		f := newUnverifiedStandby(t)
+		f.timeout = 5 * time.Second
 		f.write("state", state)
 		f.does("promote", resources.OK)
-		if f.called("invalidate r0") != invalidates {
-			t.Errorf("want invalidation %t in\n%s", invalidates, state)
+		f.expectNoCopy(name)
+		if f.runs("monitor", resources.RunningPromoted); !f.unverified() {
+			t.Errorf("%s: the promotion has made the disk trusted", name)
 		}
+	}
+}
+
+// The evidence counts as soon as DRBD has it, although the slice has not ended.
+func TestDiskThatIsFoundRolledBackIsNotPromoted(t *testing.T) {
+	f := newUnverifiedStandby(t)
+	f.write("state", differing(80000, verifying(demoted(standby))))
+	f.does("promote", resources.ErrGeneric)
+	if f.does("monitor", resources.Degraded); f.score != noScore || f.called("primary") {
+		t.Errorf("it was promoted, or has the score %d", f.score)
 	}
 }
 
