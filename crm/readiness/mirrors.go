@@ -132,7 +132,10 @@ func isPromoted(d Disk) bool { return d.Promoted }
 
 func (m Mirror) takeoverNote(d Disk, gone string) string {
 	apart := fmt.Sprintf("the mirror %s on %s has been apart from its peer since %s", m.Name, d.Node, Moment(d.Apart))
+	incomplete := fmt.Sprintf(`the mirror %s has no complete copy on %s; see "crm health".`, m.Name, d.Node)
 	switch isApart := !d.Apart.IsZero(); {
+	case d.Syncing && d.Promoted: // it has been reading from the node that is gone
+		return "The service cannot go on: " + incomplete
 	case d.Promoted:
 		return fmt.Sprintf("Nothing is lost: the mirror %s is active on %s.", m.Name, d.Node)
 	case isApart && m.MayPromote(d):
@@ -140,10 +143,10 @@ func (m Mirror) takeoverNote(d Disk, gone string) string {
 	case isApart:
 		return fmt.Sprintf(`The data is not taken over: %s, and may lack later writes. Bring %s back, `+
 			`or give those writes up with "crm cluster mirror accept-loss %s".`, apart, gone, m.Name)
-	case m.MayPromote(d):
+	case m.MayPromote(d) && !d.Syncing:
 		return fmt.Sprintf("The takeover goes on, and the mirror %s on %s was still connected a moment ago.", m.Name, d.Node)
 	}
-	return fmt.Sprintf(`The data is not taken over: the mirror %s has no complete copy on %s; see "crm health".`, m.Name, d.Node)
+	return "The data is not taken over: " + incomplete
 }
 
 // MirrorBlockers refuses to move a service onto a disk that has yet to be compared with its peer, or that would lose

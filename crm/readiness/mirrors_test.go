@@ -68,11 +68,15 @@ func TestTakeoverNotes(t *testing.T) {
 		{apart, "", "a", "accept-loss r0"},
 		{"master-disk=1000" + apart, hold, "a", "accept-loss r0"},
 		{"", "", "a", "no complete copy on b"},
+		{"master-disk=10", "", "a", "no complete copy on b"},
 		{"master-disk=1000", "", "b", "Nothing is lost"},
 	} {
 		if got := mirrored(t, "10000", c.onB, c.change).TakeoverNotes(c.gone); len(got) != 1 || !strings.Contains(got[0], c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}
+	}
+	if got := mirrored(t, "10", "", "").TakeoverNotes("b"); len(got) != 1 || !strings.Contains(got[0], "cannot go on") {
+		t.Errorf("the active disk was still being copied: %q", got)
 	}
 	if got := mirrored(t, "10000", "", "").TakeoverNotes("c"); got != nil {
 		t.Errorf("a node without a disk: %q", got)
