@@ -141,6 +141,23 @@ func TestStaleDataDisk(t *testing.T) {
 	l.run(l.a, "if dmesg | grep -i verify.*sector; then exit 1; fi")
 }
 
+// TestStaleDataDiskOfThePrimary starts a disk that was saved while it was primary, before its peer is up.
+func TestStaleDataDiskOfThePrimary(t *testing.T) {
+	l := newLedger(t)
+	restore := l.snapshot(l.a, false)
+	l.promise(l.a)
+	l.run(l.a, "crm -w --force resource stop pg; crm -w --force resource stop pg-disks")
+	l.powerOff(l.a)
+	l.must(restore())
+	l.must(l.a.Boot(t.Context()))
+	l.until(l.a, "crm cluster status | grep together; if crm_attribute -N b -n master-pg-disk -l reboot -G; then exit 1; fi")
+	l.run(l.a, "crm -w --force resource start pg-disks; crm --force resource start pg")
+	l.run(l.a, "dmesg | grep 'Attaching -> Outdated'") // it was left complete, since no better disk was known
+	l.ready()
+	l.moveTo(l.a)
+	l.keepsPromises(l.a)
+}
+
 // TestStaleActiveSnapshot lets the restored machine return before anybody has taken over, and then once more after a takeover.
 func TestStaleActiveSnapshot(t *testing.T) {
 	l := newLedger(t)
@@ -178,15 +195,74 @@ func TestStaleActiveSnapshot(t *testing.T) {
 	l.keepsPromises(l.a)
 }
 
+// limitComparison sets the rate at which the disks are compared, such as "1M".
+func (l *ledger) limitComparison(rate string) {
+	for _, n := range []*lab.Node{l.a, l.b} { // each side adopts its peer's rates
+		l.run(n, "sed -i 's/c-min-rate .*/c-min-rate "+rate+"; c-max-rate "+rate+";/' /etc/drbd.d/systole-pg.res; drbdadm adjust pg; sync")
+	}
+}
+
+// resetStandby crashes b, and returns while its disk is being compared, which takes minutes.
+func (l *ledger) resetStandby() {
+	l.limitComparison("1M")
+	l.b.PowerCut()
+	l.must(l.b.Boot(l.Context()))
+	l.until(l.b, "grep cs:VerifyS /proc/drbd; crm health | grep 'being compared'; crm_attribute -N b -n master-pg-disk -l reboot -G")
+}
+
+// failOverToStandby breaks the database on a for good, while the machine and its disk keep working.
+func (l *ledger) failOverToStandby() {
+	l.Helper()
+	l.run(l.b, "dmesg --clear")
+	began := time.Now()
+	l.run(l.a, "chmod a-x /usr/lib/postgresql/15/bin/postgres; systemctl kill --signal=KILL postgresql@15-main")
+	l.until(l.b, "grep ro:Primary /proc/drbd || crm status | grep -i 'promot.*timed out'")
+	l.run(l.b, "cat /proc/drbd; crm status; grep 'cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate' /proc/drbd")
+	l.keepsPromises(l.b)
+	l.Logf("the failover during the comparison took %.0f s", time.Since(began).Seconds())
+	l.kept(l.b, "if dmesg | grep -- '-> Inconsistent'; then exit 1; fi")
+}
+
+// TestStaleFailoverAndThenDeath needs the disk that was being compared to be complete on its own.
+func TestStaleFailoverAndThenDeath(t *testing.T) {
+	l := newLedger(t)
+	l.resetStandby()
+	l.promise(l.a)
+	l.failOverToStandby()
+	l.promise(l.b)
+	l.a.PowerCut()
+	l.until(l.b, "stonith_admin --confirm a")
+	l.run(l.b, "crm -w resource restart pg") // so that the rows come from the disk
+	l.keepsPromises(l.b)
+}
+
+// TestStaleDiskIsActive fails over to a disk that lacks some writes, before the comparison has reached them.
+func TestStaleDiskIsActive(t *testing.T) {
+	const (
+		region   = " bs=1M count=8 status=none" // near the end of the disk, where the file system has no data
+		checksum = "dd if=/dev/ubdb skip=370 iflag=direct" + region + " | md5sum"
+	)
+	l := newLedger(t)
+	l.run(l.a, "dd if=/dev/urandom of=/dev/ubdb seek=370 oflag=direct"+region)
+	onlyOnA := strings.Fields(l.run(l.a, checksum))[0]
+	l.resetStandby()
+	l.failOverToStandby()
+	l.limitComparison("100M")
+	l.until(l.b, "sleep 1; crm health | grep 'If the disks differ'")
+	l.kept(l.a, "sleep 25; "+checksum+" | grep "+onlyOnA) // after two more monitors
+
+	l.run(l.a, "chmod a+x /usr/lib/postgresql/15/bin/postgres; crm -w resource cleanup")
+	l.run(l.a, strings.ReplaceAll(l.mirrorRecipe("If the disks differ", 1)[0], "site", "pg"))
+	l.kept(l.a, "dd if=/var/backups/differ/disk.img skip=370"+region+" | md5sum | grep "+onlyOnA+"; rm -r /var/backups/differ")
+	l.ready()
+	l.moveTo(l.a)
+	l.keepsPromises(l.a)
+}
+
 // TestStaleComparisonKeepsFailover slows the comparison after an ordinary crash, and fails over in the middle of it.
 func TestStaleComparisonKeepsFailover(t *testing.T) {
 	l := newLedger(t)
-	for _, n := range []*lab.Node{l.a, l.b} { // each side adopts its peer's rates
-		l.run(n, "sed -i 's/c-min-rate 8M;/c-min-rate 1M; c-max-rate 1M;/' /etc/drbd.d/systole-pg.res; drbdadm adjust pg; sync")
-	}
-	l.b.PowerCut()
-	l.must(l.b.Boot(t.Context()))
-	l.until(l.b, "grep cs:VerifyS /proc/drbd; crm health | grep 'being compared'; crm_attribute -N b -n master-pg-disk -l reboot -G")
+	l.resetStandby()
 	l.refused(l.a, "crm resource move pg b", "may be stale")
 	l.refused(l.a, "crm node standby a", "may be stale")
 	l.run(l.a, "crm configure location wish pg inf: b; sleep 5; crm_resource --wait; mountpoint /var/lib/postgresql")
@@ -210,7 +286,7 @@ func TestStalePulledCable(t *testing.T) {
 		t.Errorf("the confirmation does not say what is missing: %s", said)
 	}
 	l.refused(l.b, "crm health", "accept-loss pg")
-	l.refused(l.b, "crm cluster mirror accept-loss pg", "will be lost", "--yes")
+	l.refused(l.b, "crm cluster mirror accept-loss pg", "may be lost", "--yes")
 
 	l.run(l.b, strings.Replace(l.recipe("If neither disk is promoted")[0], "accept-loss site", "accept-loss pg --yes", 1))
 	l.until(l.b, "sleep 1; systemctl is-active postgresql@15-main; crm_resource --wait")
