@@ -301,7 +301,10 @@ func (m mirror) promote(ctx context.Context) error {
 		if first {
 			m.dropDeadPrimary(ctx, s)
 		}
-		refused := m.setRole(ctx, primary, m.name, s, options...)
+		refused := m.resumeWithPeersData(ctx, s)
+		if refused == nil {
+			refused = m.setRole(ctx, primary, m.name, s, options...)
+		}
 		if refused == nil {
 			break
 		}
@@ -321,8 +324,8 @@ func (m mirror) promote(ctx context.Context) error {
 	return nil
 }
 
-// promotionBlocker is [State.promotionBlocker], with what only the agent knows. A disk that is merely unverified is
-// promoted as it is, because nothing is known against it.
+// promotionBlocker is [State.promotionBlocker], with what only the agent knows. A disk that is merely unverified may
+// be promoted, because nothing is known against it.
 func (m mirror) promotionBlocker(s State) error {
 	if m.record.Trust == rolledBack {
 		return errors.New("its disk was restored from a snapshot")

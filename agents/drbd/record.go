@@ -36,6 +36,9 @@ type record struct {
 	// HandledRollback is the last [Config.Rollback] that has been acted on.
 	HandledRollback uint64 `json:"rollback,omitempty"`
 
+	// Yielded is true from the start of a crashed primary that has yielded to its peer, until either side is primary.
+	Yielded bool `json:"yielded,omitempty"`
+
 	// PeerWasPrimary is true if the peer was primary when the two were last connected.
 	PeerWasPrimary bool `json:"follows,omitempty"`
 	// DisconnectedAt is when the agent found the connection lost; zero while there is one.

@@ -2,6 +2,7 @@ package drbd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 )
 
@@ -65,6 +66,7 @@ func (m mirror) yieldToPeer(ctx context.Context, onDisk generations) error {
 		return nil
 	case onDisk.crashedAsPrimary() && m.peerFacts().isTrustedAndPromotable():
 		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
+		m.record.Yielded = true
 		return m.editGenerations(ctx, markInconsistent)
 	case onDisk.crashedAsPrimary() && isRolledBack:
 		// No better disk is known to exist, so this one stays complete. DRBD copies nothing from a former secondary.
@@ -98,6 +100,7 @@ func (m mirror) reviseTrust(s State) {
 		m.distrust(unverified, "another program has brought it up")
 	}
 	m.handleRollback()
+	r.Yielded = r.Yielded && r.Trust != trusted && !s.hasPrimary()
 	switch {
 	case s.each(func(v Volume) bool { return v.Client }): // it is meant to have no disk
 		r.Trust = trusted
@@ -110,7 +113,7 @@ func (m mirror) reviseTrust(s State) {
 	}
 }
 
-// copyFromPeer has DRBD overwrite a disk that was rolled back. From here on, DRBD itself knows that the disk is not
+// copyFromPeer has DRBD overwrite the whole disk. From here on, DRBD itself knows that the disk is not
 // current, so its statement is trusted again, although the copy has only begun.
 func (m mirror) copyFromPeer(ctx context.Context) error {
 	if err := m.adm(ctx, "invalidate", m.name); err != nil {
@@ -118,4 +121,18 @@ func (m mirror) copyFromPeer(ctx context.Context) error {
 	}
 	m.record.Trust, m.record.Comparison = trusted, comparison{}
 	return nil
+}
+
+// resumeWithPeersData makes a crashed primary serve the data of its trusted peer, if it is promoted again before anybody
+// has taken over. That is how an active machine returns from a snapshot, and no comparison can have begun. DRBD reads
+// from the peer until the copy is complete.
+func (m mirror) resumeWithPeersData(ctx context.Context, s State) error {
+	if !m.record.Yielded || !s.seesUpToDatePeer() || !m.peerFacts().isTrustedAndPromotable() {
+		return nil
+	}
+	if !s.Whole() { // DRBD refuses until it has copied the recently written extents
+		return fmt.Errorf("%s has not been compared with its peer, and is still syncing", m.name)
+	}
+	defer m.saveRecord()
+	return m.copyFromPeer(ctx)
 }

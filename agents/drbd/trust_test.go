@@ -270,6 +270,28 @@ func TestUnverifiedDiskIsPromotedAsItIs(t *testing.T) {
 	}
 }
 
+// A snapshot of the active machine looks like a crash, and no comparison runs until some node is primary.
+func TestCrashedPrimaryResumesWithItsPeersData(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile   string
+		peer        map[string]string
+		invalidates bool
+	}{
+		"nobody has taken over":   {demoted(standby), map[string]string{"master-disk": "1000000"}, true},
+		"the peer has taken over": {standby, map[string]string{"master-disk": "1000000"}, false},
+		"the peer is unverified":  {demoted(standby), unverifiedPeer, false},
+	} {
+		f := newStandby(t)
+		f.write("up", c.meanwhile)
+		f.crashTo(giPrimary)
+		f.attributes["b"] = c.peer
+		f.write("state", demoted(standby))
+		if f.does("promote", resources.OK); f.called("invalidate r0") != c.invalidates {
+			t.Errorf("%s: want invalidation %t", name, c.invalidates)
+		}
+	}
+}
+
 // The evidence counts as soon as DRBD has it, although the slice has not ended.
 func TestDiskThatIsFoundRolledBackIsNotPromoted(t *testing.T) {
 	f := newUnverifiedStandby(t)
