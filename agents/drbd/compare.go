@@ -69,7 +69,8 @@ func (m mirror) compare(ctx context.Context, s State) error {
 	if r.Trust == unverified && s.differsWidely() && !m.peerFacts().rolledBack {
 		return errDisksDiffer // nothing more is compared, because DRBD copies what it has found at any reconnection
 	}
-	if !s.hasPrimary() || !m.owesComparison(s, now) { // a repair copies from the primary
+	mayResume := !r.YieldedAt.IsZero()                             // a running comparison would delay [mirror.resumeWithPeersData]
+	if mayResume || !s.hasPrimary() || !m.owesComparison(s, now) { // a repair copies from the primary
 		return nil
 	}
 	current, err := m.generations(ctx)

@@ -36,8 +36,8 @@ type record struct {
 	// HandledRollback is the last [Config.Rollback] that has been acted on.
 	HandledRollback uint64 `json:"rollback,omitempty"`
 
-	// Yielded is true from the start of a crashed primary that has yielded to its peer, until either side is primary.
-	Yielded bool `json:"yielded,omitempty"`
+	// YieldedAt is when a crashed primary has yielded to its peer. It is zero once either side has taken the service.
+	YieldedAt time.Time `json:"yielded,omitzero"`
 
 	// PeerWasPrimary is true if the peer was primary when the two were last connected.
 	PeerWasPrimary bool `json:"follows,omitempty"`

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
+
+	"systole/resources"
 )
 
 // This file keeps a disk that may come from a snapshot from being taken for current.
@@ -66,7 +69,7 @@ func (m mirror) yieldToPeer(ctx context.Context, onDisk generations) error {
 		return nil
 	case onDisk.crashedAsPrimary() && m.peerFacts().isTrustedAndPromotable():
 		// DRBD would copy this disk's recently written extents to the peer. Marking it inconsistent reverses that.
-		m.record.Yielded = true
+		m.record.YieldedAt = time.Now()
 		return m.editGenerations(ctx, markInconsistent)
 	case onDisk.crashedAsPrimary() && isRolledBack:
 		// No better disk is known to exist, so this one stays complete. DRBD copies nothing from a former secondary.
@@ -100,7 +103,9 @@ func (m mirror) reviseTrust(s State) {
 		m.distrust(unverified, "another program has brought it up")
 	}
 	m.handleRollback()
-	r.Yielded = r.Yielded && r.Trust != trusted && !s.hasPrimary()
+	if r.Trust == trusted || s.Promoted() || m.peerHasTakenOver(s) {
+		r.YieldedAt = time.Time{}
+	}
 	switch {
 	case s.each(func(v Volume) bool { return v.Client }): // it is meant to have no disk
 		r.Trust = trusted
@@ -111,6 +116,16 @@ func (m mirror) reviseTrust(s State) {
 	case r.Trust == unverified && !s.Promoted() && s.differsWidely() && m.peerFacts().isTrustedAndPromotable():
 		m.distrust(rolledBack, "it lacks writes that DRBD does not know of")
 	}
+}
+
+// takeoverAfter is how long after a crashed primary's return a promotion of its peer may still be taken back. The cluster
+// promotes the only disk that has a score, even on a node that may not run the service, until the other has one too.
+const takeoverAfter = 15 * time.Second
+
+// peerHasTakenOver reports whether the peer of a disk that has yielded is primary for good.
+func (m mirror) peerHasTakenOver(s State) bool {
+	wasPrimaryFirst := m.op.Action == resources.ActionStart
+	return s.peerPromoted() && (wasPrimaryFirst || time.Since(m.record.YieldedAt).Abs() > takeoverAfter)
 }
 
 // copyFromPeer has DRBD overwrite the whole disk. From here on, DRBD itself knows that the disk is not
@@ -127,7 +142,7 @@ func (m mirror) copyFromPeer(ctx context.Context) error {
 // has taken over. That is how an active machine returns from a snapshot, and no comparison can have begun. DRBD reads
 // from the peer until the copy is complete.
 func (m mirror) resumeWithPeersData(ctx context.Context, s State) error {
-	if !m.record.Yielded || !s.seesUpToDatePeer() || !m.peerFacts().isTrustedAndPromotable() {
+	if m.record.YieldedAt.IsZero() || !s.seesUpToDatePeer() || !m.peerFacts().isTrustedAndPromotable() {
 		return nil
 	}
 	if !s.Whole() { // DRBD refuses until it has copied the recently written extents

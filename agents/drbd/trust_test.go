@@ -292,6 +292,26 @@ func TestCrashedPrimaryResumesWithItsPeersData(t *testing.T) {
 	}
 }
 
+// If the peer may not run the service, the cluster still promotes it for a moment, until the returning disk has a score.
+func TestBriefPromotionOfThePeerIsNoTakeover(t *testing.T) {
+	for lasted, invalidates := range map[time.Duration]bool{0: true, takeoverAfter + time.Second: false} {
+		f := newStandby(t)
+		f.write("up", demoted(standby))
+		f.crashTo(giPrimary)
+		f.attributes["b"] = map[string]string{"master-disk": "1000000"}
+		f.write("var/lib/drbd/systole-r0.json",
+			`{"trust":"unverified","boot":"unknown","yielded":"`+time.Now().Add(-lasted).Format(time.RFC3339)+`"}`)
+		f.write("state", standby)
+		if f.does("monitor", resources.Degraded); f.called("verify") == invalidates {
+			t.Errorf("after %v: a comparison has begun: %t", lasted, invalidates)
+		}
+		f.write("state", demoted(standby))
+		if f.does("promote", resources.OK); f.called("invalidate r0") != invalidates {
+			t.Errorf("after %v: want invalidation %t", lasted, invalidates)
+		}
+	}
+}
+
 // The evidence counts as soon as DRBD has it, although the slice has not ended.
 func TestDiskThatIsFoundRolledBackIsNotPromoted(t *testing.T) {
 	f := newUnverifiedStandby(t)
