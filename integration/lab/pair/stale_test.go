@@ -107,7 +107,7 @@ func TestStaleStandbySnapshot(t *testing.T) {
 	l.ready()
 	l.moveTo(l.b)
 	l.keepsPromises(l.b)
-	l.run(l.b, "crm health | grep 'last found equal'")
+	l.run(l.b, "grep 'lacks writes that DRBD does not know of' /lab/b/systoled.log") // only the comparison could find this rollback
 
 	// After a change of the configuration, the pair itself sees the rollback.
 	restore = l.snapshot(l.a, true)
