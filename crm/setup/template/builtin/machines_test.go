@@ -217,14 +217,14 @@ func (w *world) onStorage(dir string) []string {
 }
 
 // retire renames directories on the storage, or all of them.
-func (w *world) retire(h *machine, p place, keeper string, dirs []string) {
+func (w *world) retire(h *machine, p place, receiver string, dirs []string) {
 	if dirs == nil {
 		w.unstore(func(file string) bool { return strings.HasPrefix(file, p.mounted) })
 		h.remove(p.mounted)
 	}
 	for _, dir := range dirs {
 		w.unstore(func(file string) bool { return strings.HasSuffix(file, dir) })
-		w.storage = append(w.storage, path.Dir(p.mounted)+"/returned-to-"+keeper+dir)
+		w.storage = append(w.storage, path.Dir(p.mounted)+"/returned-to-"+receiver+dir)
 	}
 }
 
@@ -372,7 +372,7 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) (isComplete bool) {
 				w.write(h, File{Path: p.oldCopy(dir)})
 			}
 		case datastep.Retire:
-			w.retire(h, p, a.Keeper, a.Dirs)
+			w.retire(h, p, a.Receiver, a.Dirs)
 		case datastep.Seal:
 			w.mark(h, p, "data")
 			continue

@@ -38,7 +38,7 @@ func (m *machine) removal() []Action {
 		steps = append(steps, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs},
 			HandBack{m.Service, []string{"app-dir"}})
 	}
-	return append(steps, Retire{Service: m.Service, Keeper: m.Service.Node}, DeleteResources{[]string{"app", "app-data"}})
+	return append(steps, Retire{Service: m.Service, Receiver: m.Service.Node}, DeleteResources{[]string{"app", "app-data"}})
 }
 
 // returned describes the directories that were renamed on the storage when a node got their data.

@@ -36,9 +36,9 @@ func (b HandBack) Run(ctx context.Context, h Host) error {
 
 // Retire moves directories that the cluster no longer mounts to their [ReturnedPath]. It erases nothing.
 type Retire struct {
-	Service Service
-	Dirs    []string // nil stands for all of them
-	Keeper  string   // the node that has got their data
+	Service  Service
+	Dirs     []string // nil stands for all of them
+	Receiver string   // the node that has got their data
 }
 
 func (r Retire) Run(ctx context.Context, h Host) error {
@@ -59,14 +59,14 @@ func (r Retire) retireAll(ctx context.Context, h Host) error {
 	if found, err := exists(s.onStorage(filesDir)); !found {
 		return err
 	}
-	return h.move(ctx, s.onStorage(filesDir), ReturnedPath(s.Storage.Mount, r.Keeper, "/"))
+	return h.move(ctx, s.onStorage(filesDir), ReturnedPath(s.Storage.Mount, r.Receiver, "/"))
 }
 
 // retire leaves in place what the cluster still mounts, since an update may replace a directory by a part of it.
 func (r Retire) retire(dir string) operation {
 	s := r.Service
 	return func(ctx context.Context, h Host) error {
-		stored, returned := StoredPath(s.Storage.Mount, dir), ReturnedPath(s.Storage.Mount, r.Keeper, dir)
+		stored, returned := StoredPath(s.Storage.Mount, dir), ReturnedPath(s.Storage.Mount, r.Receiver, dir)
 		if found, err := exists(stored); !found {
 			return err
 		}

@@ -54,7 +54,7 @@ func TestRetireLeavesWhatTheClusterMounts(t *testing.T) {
 
 func TestRetireNeedsTheStorage(t *testing.T) {
 	m := newMachine(t, Shared)
-	wantError(t, m.do(Retire{Service: m.Service, Keeper: m.Service.Node}), "is not mounted on a")
+	wantError(t, m.do(Retire{Service: m.Service, Receiver: m.Service.Node}), "is not mounted on a")
 }
 
 func TestRemovalRenamesOnAFullStorage(t *testing.T) {
@@ -63,7 +63,7 @@ func TestRemovalRenamesOnAFullStorage(t *testing.T) {
 	m.withStorage("/srv")
 	for n := 0; os.Mkdir(m.disk+"/filler"+string(rune('a'+n)), 0o700) == nil; n++ {
 	}
-	must(t, m.do(Retire{Service: m.Service, Keeper: m.Service.Node}))
+	must(t, m.do(Retire{Service: m.Service, Receiver: m.Service.Node}))
 	m.wantFiles(map[string]int{"/files": 0, "/returned-to-a/srv/order": 1})
 }
 

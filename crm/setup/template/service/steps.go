@@ -103,10 +103,10 @@ func (p planner) copyOut(s template.Side, dirs []string, pause template.Step) []
 	}}
 }
 
-// retireStep renames directories on the storage, or all for nil, once the node keeper has their data.
-func (p planner) retireStep(s template.Side, keeper, description string, dirs []string) template.Step {
+// retireStep renames directories on the storage, or all for nil, once the node receiver has their data.
+func (p planner) retireStep(s template.Side, receiver, description string, dirs []string) template.Step {
 	return template.Step{
 		What:   "rename " + description + " on the storage, so that no earlier configuration can mount the outdated copy",
-		Action: datastep.Retire{Service: p.serviceOn(s), Dirs: dirs, Keeper: keeper},
+		Action: datastep.Retire{Service: p.serviceOn(s), Dirs: dirs, Receiver: receiver},
 	}
 }
