@@ -18,41 +18,28 @@ import (
 
 // The environment in which a step runs testrunner test.
 const (
-	reportEnv       = "SYSTOLE_REPORT"        // if set, the results go to the step, which alone decides whether it fails
-	maySkipEnv      = "SYSTOLE_MAY_SKIP"      // a regular expression for the skips that are allowed; empty allows all
-	onlyPackagesEnv = "SYSTOLE_ONLY_PACKAGES" // the directories to which a run is limited
-	onlyTestsEnv    = "SYSTOLE_ONLY_TESTS"    // the tests to which a run is limited, with | between them
+	reportEnv  = "SYSTOLE_REPORT"   // if set, the results go to the step, which alone decides whether it fails
+	maySkipEnv = "SYSTOLE_MAY_SKIP" // a regular expression for the skips that are allowed; empty allows all
 )
 
 // reportMark precedes the results in the output. They travel there because the bare machine has its own files.
 const reportMark = "verify results: "
 
 type tester struct {
-	out     io.Writer
-	flags   []string // of go test
-	maySkip *regexp.Regexp
+	out  io.Writer
+	args []string // of go test
 }
 
-// goTest takes packages, and after them the flags of go test.
+// goTest takes the arguments of go test.
 func goTest(out io.Writer, args []string) error {
 	maySkip, err := regexp.Compile(os.Getenv(maySkipEnv))
 	if err != nil {
 		return fmt.Errorf("%s: %w", maySkipEnv, err)
 	}
-	n := slices.IndexFunc(append(slices.Clone(args), "-"), func(arg string) bool { return strings.HasPrefix(arg, "-") })
-	packages, t := args[:n], tester{out, args[n:], maySkip}
-	if only := strings.Fields(os.Getenv(onlyPackagesEnv)); len(only) > 0 {
-		listed, err := goList(packages...)
-		packages = slices.DeleteFunc(only, func(dir string) bool { return !slices.Contains(listed, module+dir[2:]) })
-		if err != nil || len(packages) == 0 {
-			return err
-		}
-		t = t.with("-run", "^("+os.Getenv(onlyTestsEnv)+")$")
-	}
-	runs, err := t.run(packages)
+	runs, err := tester{out, args}.run()
 	all := results{}
 	for _, p := range runs {
-		for id, a := range t.judgeOrRepeat(p) {
+		for id, a := range p.judge(maySkip) {
 			all.add(id, a)
 		}
 	}
@@ -71,27 +58,13 @@ func goTest(out io.Writer, args []string) error {
 	return err
 }
 
-// with adds flags, which override the earlier ones.
-func (t tester) with(flags ...string) tester {
-	t.flags = slices.Concat(t.flags, flags)
-	return t
-}
-
 const module = "systole/"
-
-func goList(args ...string) ([]string, error) {
-	list, err := exec.Command("go", append([]string{"list", "-e"}, args...)...).Output()
-	if err != nil {
-		return nil, fmt.Errorf("go list %s: %w", strings.Join(args, " "), err)
-	}
-	return strings.Fields(string(list)), nil
-}
 
 // run runs go test once, and prints what go test would print. It returns the packages that have ended, and an error
 // if others have not, or if go test has failed for another reason than one of them.
-func (t tester) run(packages []string, env ...string) (ended []*packageRun, err error) {
-	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, packages, t.flags)...)
-	cmd.Env = slices.Concat(os.Environ(), env, []string{reportEnv + "=", maySkipEnv + "=", onlyPackagesEnv + "="})
+func (t tester) run() (ended []*packageRun, err error) {
+	cmd := exec.Command("go", append([]string{"test", "-json"}, t.args...)...)
+	cmd.Env = append(os.Environ(), reportEnv+"=", maySkipEnv+"=")
 	cmd.Stderr = os.Stderr
 	pipe, err := cmd.StdoutPipe()
 	if err != nil {
@@ -112,7 +85,7 @@ func (t tester) run(packages []string, env ...string) (ended []*packageRun, err 
 }
 
 func (t tester) read(events io.Reader) (ended []*packageRun, unfinished []string) {
-	verbose := slices.Contains(t.flags, "-v")
+	verbose := slices.Contains(t.args, "-v")
 	running, buildOutput := map[string]*packageRun{}, map[string]string{}
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
@@ -132,7 +105,7 @@ func (t tester) read(events io.Reader) (ended []*packageRun, unfinished []string
 		}
 		p := running[e.Package]
 		if p == nil {
-			p = &packageRun{testRun{name: strings.TrimPrefix(e.Package, module)}, map[string]*testRun{}}
+			p = &packageRun{testRun{name: strings.TrimPrefix(e.Package, module)}, map[string]*testRun{}, slices.Contains(t.args, "-race")}
 			running[e.Package] = p
 		}
 		if p.apply(e); p.unfinished() {

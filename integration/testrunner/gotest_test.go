@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// failing returns a package with an import, whose TestA has this body. It counts its runs in the file runs.
-func failing(imports, body string) string {
+// failing returns a package whose TestA has this body. It counts its runs in the file runs.
+func failing(body string) string {
 	return `package a
 
-import ("os"; "testing"; _ "` + imports + `")
+import ("os"; "testing")
 
 func first(t *testing.T) bool { runs, _ := os.ReadFile("runs"); return len(runs) == 1 }
 
@@ -25,32 +25,21 @@ func TestA(t *testing.T) {
 `
 }
 
-func TestWhatIsRepeated(t *testing.T) {
-	const (
-		once         = `if first(t) { t.Fail() }`
-		unsafeOnce   = `t.Run("a", func(t *testing.T) { if first(t) { t.Error("SAFE" + "TY: two owners") } })`
-		unsafeSecond = once + ` else { t.Error("SAFE" + "TY: two owners") }`
-	)
+func TestNothingIsRepeated(t *testing.T) {
 	cases := map[string]struct {
-		imports, body string
-		runs          int
-		verdict       verdict
+		body    string
+		verdict verdict
 	}{
-		"agents/flaky":                  {"os/exec", once, 2, flaky},
-		"agents/broken":                 {"os/exec", "t.Fail()", 2, failed},
-		"agents/skips":                  {"os/exec", once + ` else { t.Skip("elsewhere") }`, 2, failed},
-		"agents/unit":                   {"os", once, 1, failed},
-		"agents/race":                   {"os/exec", `if first(t) { t.Error("WARNING: DATA" + " RACE") }`, 1, failed},
-		"agents/panics":                 {"os/exec", `if first(t) { panic("x") }`, 1, failed},
-		"agents/unlisted":               {"os/exec", `if first(t) { t.Skip("needs nginx") }`, 1, failed},
-		"crm/node":                      {"os/exec", once, 1, failed},
-		"integration/sim":               {"os/exec", once, 1, failed},
-		"integration/lab/unsafe":        {"os/exec", unsafeOnce, 1, unsafe},
-		"integration/namespaces/unsafe": {"os/exec", unsafeSecond, 2, unsafe},
+		"agents/good":     {"", passed},
+		"agents/flaky":    {`if first(t) { t.Fail() }`, failed},
+		"agents/listed":   {`t.Skip("elsewhere")`, skipped},
+		"agents/unlisted": {`t.Skip("needs nginx")`, failed},
+		"agents/panics":   {`panic("x")`, failed},
+		"agents/unsafe":   {`t.Run("a", func(t *testing.T) { t.Error("SAFE" + "TY: two owners") })`, unsafe},
 	}
 	files := map[string]string{}
 	for dir, c := range cases {
-		files[dir+"/a_test.go"] = failing(c.imports, c.body)
+		files[dir+"/a_test.go"] = failing(c.body)
 	}
 	repository(t, files)
 	t.Setenv(reportEnv, "1")
@@ -62,28 +51,25 @@ func TestWhatIsRepeated(t *testing.T) {
 	all, _, _ := readStep(strings.NewReader(out.String()), io.Discard)
 	for dir, c := range cases {
 		runs, _ := os.ReadFile(dir + "/runs")
-		if got := all[testID(dir+" TestA")].Verdict; got != c.verdict || len(runs) != c.runs {
-			t.Errorf("%s is %s after %d runs, want %s after %d", dir, got, len(runs), c.verdict, c.runs)
+		if got := all[testID(dir+" TestA")].Verdict; got != c.verdict || len(runs) != 1 {
+			t.Errorf("%s is %s after %d runs, want %s after one", dir, got, len(runs), c.verdict)
 		}
 	}
 	if a := all[wholeStep]; a.Verdict != failed || a.Note != "agents/panics did not build or finish" {
 		t.Errorf("outside the tests: %+v", a)
 	}
-	if twice := (countedRuns{runs: []attempt{all["agents/broken TestA"]}}); twice.repeatable() {
-		t.Error("a test that has failed twice may run a third time")
-	}
 }
 
 func TestExitStatusWithoutAStep(t *testing.T) {
 	repository(t, map[string]string{
-		"agents/flaky/a_test.go": failing("os/exec", "if first(t) { t.Fail() }"),
-		"crm/wrong/a_test.go":    failing("os", "t.Fail()"),
+		"agents/good/a_test.go": failing(""),
+		"crm/wrong/a_test.go":   failing("t.Fail()"),
 		// go test exits with status 0, but its events have no result for the package.
 		"crm/silent/a_test.go": `package a; import "testing"; func TestMain(*testing.M) { println("--- SKIP: TestMain") }`,
 	})
 	for args, green := range map[string]bool{
-		"./agents/flaky": true, "./crm/wrong": false, "./crm/silent": false,
-		"./missing": false, "./agents/flaky -count=x": false,
+		"./agents/good": true, "./crm/wrong": false, "./crm/silent": false,
+		"./missing": false, "./agents/good -count=x": false,
 	} {
 		if err := goTest(io.Discard, strings.Fields(args+" -trimpath -vet=off")); (err == nil) != green {
 			t.Errorf("%s: %v", args, err)
@@ -132,21 +118,17 @@ func TestWhatHasNotRunHasNotPassed(t *testing.T) {
 	}
 }
 
-func TestOnlyACrashOfTheRaceDetectorIsRepeated(t *testing.T) {
-	t.Setenv("PATH", "") // the repetition is only announced
+func TestACrashOfTheRaceDetectorIsNoVerdict(t *testing.T) {
 	const crash = "run TestA;output TestA ThreadSanitizer: CHECK failed;"
-	for lines, want := range map[string]bool{
-		crash + "fail -": true,
-		crash + "output TestB --- FAIL: TestB;fail -":  false,
-		crash + "output TestB " + raceMark + ";fail -": false,
-		"run TestA;output TestA panic: x;fail -":       false,
+	for lines, want := range map[string]verdict{
+		crash + "fail -": incomplete,
+		crash + "output TestB --- FAIL: TestB;fail -":         failed,
+		crash + "output TestB WARNING: DATA" + " RACE;fail -": failed,
+		"run TestA;output TestA panic: x;fail -":              failed,
 	} {
-		var out strings.Builder
-		racing := tester{&out, []string{"-race"}, regexp.MustCompile("")}
-		ended, _ := racing.read(events(lines))
-		got := racing.judgeOrRepeat(ended[0])
-		if strings.Contains(out.String(), "repeating a") != want || !got.worst().red() {
-			t.Errorf("%s: %v\n%s", lines, got, &out)
+		ended, _ := tester{io.Discard, []string{"-race"}}.read(events(lines))
+		if got := ended[0].judge(regexp.MustCompile("")); got.worst() != want {
+			t.Errorf("%s: %v", lines, got)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"regexp"
 	"strings"
 	"time"
@@ -40,7 +41,8 @@ func (t *testRun) unfinished() bool {
 // packageRun is what has happened to a package. Its testRun has the output that belongs to no test.
 type packageRun struct {
 	testRun
-	tests map[string]*testRun
+	tests   map[string]*testRun
+	isRaced bool // it runs under the race detector
 }
 
 func (p *packageRun) id(t *testRun) testID { return testID(p.name + " " + t.name) }
@@ -101,6 +103,18 @@ func (p *packageRun) aborted() bool {
 	return p.action == "fail" && (!ranAll || p.failedTests() == nil)
 }
 
+// The race detector itself crashes now and then in virtual time, with a failed assertion or with a fault on the
+// runtime's own stack (https://go.dev/issue/78156). The tests then have no verdict.
+var (
+	detectorCrash = regexp.MustCompile(`(?m)^ThreadSanitizer: CHECK failed|^goroutine \d+ .*\[(idle|running), synctest bubble`)
+	productFault  = regexp.MustCompile(`(?m)^( *--- FAIL|panic: |fatal error: |SIGQUIT)|WARNING: DATA RACE`)
+)
+
+func (p *packageRun) hasOnlyCrashedTheDetector() bool {
+	output := p.text(true)
+	return p.isRaced && p.action == "fail" && detectorCrash.MatchString(output) && !productFault.MatchString(output)
+}
+
 // judge returns the verdict of each test, and one for wholeStep if there is anything to say about the package itself.
 // A skip fails its test unless maySkip matches "NAME: MESSAGE".
 func (p *packageRun) judge(maySkip *regexp.Regexp) results {
@@ -111,6 +125,9 @@ func (p *packageRun) judge(maySkip *regexp.Regexp) results {
 	output := p.output.String()
 	if p.action == "fail" && strings.Contains(output, safetyMark) {
 		all.add(wholeStep, attempt{Verdict: unsafe, Note: p.name + " broke a safety rule", Excerpt: excerpt(output)})
+	} else if p.hasOnlyCrashedTheDetector() {
+		maps.DeleteFunc(all, func(_ testID, a attempt) bool { return a.Verdict == failed && a.Note == "" }) // they were running
+		all.add(wholeStep, attempt{Verdict: incomplete, Note: "the race detector crashed in " + p.name + "; run the step again"})
 	} else if p.aborted() {
 		all.add(wholeStep, attempt{Verdict: failed, Note: p.name + " did not build or finish", Excerpt: excerpt(output)})
 	} else if m := leftOutMark.FindStringSubmatch(output); m != nil {

@@ -9,8 +9,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -18,13 +18,16 @@ import (
 
 // This file runs one step, and collects its results.
 
-// run runs .ci/step. The output goes to a log, and to echo.
-func (st step) run(ctx context.Context, out, echo io.Writer, commit string, env ...string) (results, error) {
+// logDir has the output of the last run of each step.
+const logDir = "build/verify"
+
+// run runs .ci/step. The output goes to out, and to a log.
+func (st step) run(ctx context.Context, out io.Writer) (results, error) {
 	began := time.Now()
-	if err := os.MkdirAll(resultsDir, 0o755); err != nil {
+	if err := os.MkdirAll(logDir, 0o755); err != nil {
 		return nil, err
 	}
-	log, err := os.Create(st.file(began.Format("20060102-150405.000") + ".log"))
+	log, err := os.Create(filepath.Join(logDir, st.name+".log"))
 	if err != nil {
 		return nil, err
 	}
@@ -32,24 +35,19 @@ func (st step) run(ctx context.Context, out, echo io.Writer, commit string, env 
 	fmt.Fprintf(out, "== %s: running since %s, see %s\n", st.name, began.Format(time.TimeOnly), log.Name())
 	output, pipe := io.Pipe()
 	cmd := exec.CommandContext(ctx, ".ci/step", st.name)
-	cmd.Env = slices.Concat(os.Environ(), env, []string{reportEnv + "=1"})
+	cmd.Env = append(os.Environ(), reportEnv+"=1")
 	cmd.Stdout, cmd.Stderr = pipe, pipe
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second // a process that a test has left behind may keep the pipe open
 	go func() { pipe.CloseWithError(cmd.Run()) }()
-	all, text, err := readStep(output, io.MultiWriter(log, echo))
+	all, text, err := readStep(output, io.MultiWriter(log, out))
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
-	all.add(wholeStep, judgeStep(text, err != nil && !errors.Is(err, exec.ErrWaitDelay)))
-	for id, a := range all {
-		a.Commit, a.Log = commit, log.Name()
-		if id == wholeStep {
-			a.Took = time.Since(began)
-		}
-		all[id] = a
-	}
+	whole := judgeStep(text, err != nil && !errors.Is(err, exec.ErrWaitDelay))
+	whole.Took = time.Since(began)
+	all.add(wholeStep, whole)
 	fmt.Fprintf(out, "== %s: %s after %v\n", st.name, all.worst(), time.Since(began).Round(time.Second))
 	return all, nil
 }

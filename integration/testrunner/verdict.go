@@ -11,14 +11,13 @@ type verdict string
 const (
 	passed     verdict = "passed"
 	skipped    verdict = "skipped"    // it belongs to another step
-	flaky      verdict = "flaky"      // it failed, and passed when it was repeated
 	incomplete verdict = "incomplete" // it could not judge, or has left something out
 	failed     verdict = "failed"
 	unsafe     verdict = "unsafe" // a safety rule was broken
 )
 
 // verdicts go from good to bad.
-var verdicts = []verdict{passed, skipped, flaky, incomplete, failed, unsafe}
+var verdicts = []verdict{passed, skipped, incomplete, failed, unsafe}
 
 func (v verdict) red() bool { return v == failed || v == unsafe }
 
@@ -38,21 +37,12 @@ type testID string
 // wholeStep stands for all that a step does outside its tests.
 const wholeStep testID = "(the step)"
 
-func (id testID) split() (dir, name string) {
-	dir, name, _ = strings.Cut(string(id), " ")
-	return dir, name
-}
-
 // attempt is one run of a test or a step.
 type attempt struct {
-	Verdict  verdict
-	Took     time.Duration
-	Commit   string
-	Code     string // the fingerprint of what it covers
-	Log      string
-	Note     string `json:",omitempty"`
-	Repeated bool   `json:",omitempty"` // testrunner test has run it twice
-	Excerpt  string `json:",omitempty"` // from the output of its first failure
+	Verdict verdict
+	Took    time.Duration
+	Note    string `json:",omitempty"`
+	Excerpt string `json:",omitempty"` // from the output of a failure
 }
 
 // results has the attempts of one run.
@@ -64,7 +54,6 @@ func (r results) add(id testID, a attempt) {
 	a.Verdict = worse(old.Verdict, a.Verdict)
 	a.Took += old.Took
 	a.Note = strings.Trim(old.Note+"; "+a.Note, "; ")
-	a.Repeated = a.Repeated || old.Repeated
 	a.Excerpt = old.Excerpt + a.Excerpt
 	r[id] = a
 }
