@@ -131,7 +131,7 @@ func TestMain(m *testing.M) {
 func long(t *testing.T) {
 	t.Helper()
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 }
 

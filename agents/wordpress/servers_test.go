@@ -18,7 +18,7 @@ import (
 
 func TestBehindApache(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	modules, _ := filepath.Glob("/usr/lib/apache2/modules/libphp*.so")
 	if len(modules) == 0 {
@@ -59,7 +59,7 @@ func TestBehindApache(t *testing.T) {
 
 func TestLockedTable(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	w := newWorld(t)
 	a, _ := w.agent("a")

@@ -41,7 +41,7 @@ func TestMetricsExist(t *testing.T) {
 // Prometheus itself evaluates the rules.
 func TestRulesFireAndStay(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("needs promtool (apt-get install prometheus): make verify-all runs it")
+		t.Skip("needs promtool (apt-get install prometheus): make long runs it")
 	}
 	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", "testdata/rules.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -40,8 +40,7 @@ import (
 // Environment variables that the Makefile sets for the tests.
 const (
 	enableEnv = "SYSTOLE_LAB"        // 1: run the tests; anything else: skip them
-	ciEnv     = "SYSTOLE_CI"         // if set, a missing program is a failure, not a reason to skip
-	binEnv    = "SYSTOLE_LAB_BIN"    // directory of the built programs
+	binEnv    = "SYSTOLE_BUILT"      // directory of the built programs
 	keepEnv   = "SYSTOLE_LAB_DIR"    // directory for the logs of failed tests
 	kernelEnv = "SYSTOLE_LAB_KERNEL" // directory that build-kernel has printed
 )
@@ -135,13 +134,13 @@ type Lab struct {
 // LANPrefix is the network of the first segment.
 var LANPrefix = netip.MustParsePrefix("10.77.0.0/24")
 
-// New makes a lab for one test. If the lab cannot run here, it skips the test and says why; with SYSTOLE_CI set, the
+// New makes a lab for one test. If the lab cannot run here, it skips the test and says why; under "make lab", the
 // test fails instead. There can be one lab at a time. It ends with the test. Its logs are kept if the
 // test failed.
 func New(t testing.TB) *Lab {
 	t.Helper()
 	if why := Missing(); why != "" {
-		if os.Getenv(ciEnv) != "" && os.Getenv(enableEnv) == "1" {
+		if os.Getenv(enableEnv) == "1" {
 			t.Fatal(why)
 		}
 		t.Skip(why)

@@ -279,7 +279,7 @@ func TestEveryOrderOfEvents(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.long && os.Getenv("SYSTOLE_LONG") == "" {
-				t.Skip("a long test: make verify-all runs it")
+				t.Skip("a long test: make long runs it")
 			}
 			worlds, story := explore(c.has, c.faults)
 			if story != "" {

@@ -6,5 +6,5 @@
 // All run behind ufw, and TestFirewalls also tries firewalld.
 // "make lab RUN=lvs" runs them and prints the results.
 //
-// With SYSTOLE_LAB_FULL=1 they send many more requests.
+// With SYSTOLE_LONG=1 they send many more requests.
 package lvs

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 
 // Environment variables with settings of this suite.
 const (
-	fullEnv = "SYSTOLE_LAB_FULL"
+	fullEnv = "SYSTOLE_LONG"
 	onlyEnv = "SYSTOLE_LAB_ONLY" // test only the examples that match this regular expression
 	actEnv  = "SYSTOLE_LAB_ACT"  // run only the acts that match, with the last example
 )

@@ -70,7 +70,7 @@ func (o *owner) click(selector string) {
 }
 
 func (o *owner) shot(name string) {
-	if dir := os.Getenv("SYSTOLE_LAB_SHOTS"); dir != "" {
+	if dir := os.Getenv("SYSTOLE_SHOTS"); dir != "" {
 		o.must(o.page.Shot(filepath.Join(dir, o.Name()+"-"+name+".png")))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -48,7 +47,7 @@ type services struct {
 }
 
 func newServices(t *testing.T) *services {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("service"))
 	s := &services{machines: newMachines(t, "nfs-server")}
 	s.DetectWithin = s.Lab.DetectWithin(3 * time.Second)
 	s.client = s.add("c", "nfs-server")

@@ -19,7 +19,7 @@ hostname >/var/www/html/index.html; nginx`
 
 // TestYearOfDirectors is the column lvs-pair of "make bench-year". Its machines need kernels of their own for IPVS.
 func TestYearOfDirectors(t *testing.T) {
-	if os.Getenv("SYSTOLE_YEAR") == "" {
+	if os.Getenv("SYSTOLE_BENCH") == "" {
 		t.Skip("a benchmark: make bench-year")
 	}
 	m := newMachines(t)

@@ -10,7 +10,7 @@ import (
 
 const (
 	// shotsEnv is a directory for screenshots of the site, for its documentation.
-	shotsEnv = "SYSTOLE_LAB_SHOTS"
+	shotsEnv = "SYSTOLE_SHOTS"
 	browser  = "chromium"
 	shotIn   = 2 * time.Minute
 )

@@ -1,10 +1,11 @@
 package systemd
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"systole/integration/lab"
 )
 
 // everyday are commands of crmsh and pcs, and what each must print.
@@ -79,7 +80,7 @@ func bootWithClients(t *testing.T) *machine {
 	network, cgroups := newNetwork(t)
 	node, err := network.Add("a", 1)
 	must(t, err)
-	m, err := newMachine(node, os.Getenv("SYSTOLE_CLIENTS_ROOT"), cgroups)
+	m, err := newMachine(node, lab.Root("clients"), cgroups)
 	must(t, err)
 	t.Cleanup(m.switchOff)
 	must(t, m.write("/etc/hosts", "127.0.0.1 localhost\n10.77.0.11 a\n"))

@@ -8,13 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 )
 
 // TestDistributionUpgrade types the manual's upgrade of a lamp-pair site, with Debian's real packages. A directory that both machines
 // share stands in for the mirror. The site's scheduled backups must follow it to the other machine.
 func TestDistributionUpgrade(t *testing.T) {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_UPGRADE_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("upgrade"))
 	s := newSite(t, "a", "b")
 	a, b := s.machines[0], s.machines[1]
 	s.installSharedSite(t)

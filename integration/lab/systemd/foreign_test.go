@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 )
@@ -20,7 +21,7 @@ import (
 
 // newForeignSite boots machines that have Patroni's packages, and forms a cluster of them.
 func newForeignSite(t *testing.T, names ...string) *site {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_PATRONI_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("patroni"))
 	s := newSite(t, names...)
 	s.everywhere(t, "systemctl disable --now etcd postgresql; dpkg -i /root/build/*.deb\n"+slowMachines)
 	return s

@@ -72,7 +72,7 @@ type hosts struct {
 }
 
 func TestHost(t *testing.T) {
-	if os.Getenv("SYSTOLE_HOST") == "" {
+	if os.Getenv("SYSTOLE_BENCH") == "" {
 		t.Skip("a benchmark: make bench-host")
 	}
 	b := hostBenchmark{

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/console/chromium"
 )
@@ -66,7 +67,7 @@ func TestOffice(t *testing.T) {
 }
 
 func newOfficePair(t *testing.T) officePair {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_OFFICE_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("office"))
 	s := newSite(t, "a", "b", "c")
 	p := officePair{s, t, s.machines[0], s.machines[1], s.machines[2]}
 	run(t, p.c, "systemctl stop rabbitmq-server mariadb postgresql named")

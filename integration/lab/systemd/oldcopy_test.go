@@ -2,10 +2,10 @@ package systemd
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
+	"systole/integration/lab"
 	releases "systole/integration/namespaces/nscluster"
 )
 
@@ -48,7 +48,7 @@ const (
 // TestOldCopyIsSetAside has two services from release 1.4.0 and two new ones. The standby must hide the data from before the
 // cluster, refuse writes, and still upgrade the servers' packages.
 func TestOldCopyIsSetAside(t *testing.T) {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVERS_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("servers"))
 	s := newSite(t, "a", "b")
 	a, b := s.machines[0], s.machines[1]
 	p := officePair{site: s, t: t, a: a, b: b}

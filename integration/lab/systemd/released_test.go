@@ -1,18 +1,18 @@
 package systemd
 
 import (
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 	releases "systole/integration/namespaces/nscluster"
 )
 
 // TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a runs the oldest release that may be its peer.
 func TestServiceOfEarlierRelease(t *testing.T) {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("service"))
 	s := newSite(t, "a", "b")
 	a, b := s.machines[0], s.machines[1]
 	s.formWithRelease(t, releases.Release120)

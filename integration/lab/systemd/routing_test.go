@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 	"systole/integration/namespaces/netlab"
 )
@@ -30,7 +31,7 @@ type routedPair struct {
 }
 
 func newRoutedPair(t *testing.T, heading string) routedPair {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_ROUTING_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("routing"))
 	s := newSite(t, "a", "b")
 	blocks, err := labcluster.Recipes("../../../docs/virtual-ip.md", heading)
 	must(t, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"systole/integration/lab"
 	"systole/integration/lab/labcluster"
 )
 
@@ -41,7 +42,7 @@ systemctl enable /opt/counter/counter.service`
 
 // TestServices runs Samba and an application on shared disks, beside two virtual IPs for nginx.
 func TestServices(t *testing.T) {
-	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
+	t.Setenv("SYSTOLE_ROOT", lab.Root("service"))
 	s := newSite(t, "a", "b")
 	a, b := s.machines[0], s.machines[1]
 	s.everywhere(t, "systemctl disable --now postgresql\n"+installCounter)

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	if order := os.Getenv(holderVariable); order != "" {
 		os.Exit(holderMain(order))
 	}
-	if os.Getenv("SYSTOLE_SERVICE_ROOT") != "" {
+	if lab.Root("service") != "" {
 		// They must be built outside the lab. The test that needs one reports a failure.
 		_, _ = releases.Released(releases.Release120)
 		_, _ = releases.Released(releases.Release140)
@@ -52,7 +52,7 @@ func material(t *testing.T) (debian, deb string) {
 	t.Helper()
 	debian, deb = os.Getenv("SYSTOLE_ROOT"), os.Getenv("SYSTOLE_PACKAGE")
 	if debian == "" {
-		t.Skip("machines with systemd have a target of their own: make systemd")
+		t.Skip("machines with systemd are a suite of the lab: make lab RUN=systemd")
 	}
 	if why := lab.Missing(); why != "" {
 		t.Fatal(why)

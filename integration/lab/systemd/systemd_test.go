@@ -260,7 +260,7 @@ func (s *site) withoutBus(t *testing.T, active *machine) {
 
 // scopes runs the tests of agents/support/process, of which one needs systemd.
 func (s *site) scopes(t *testing.T, active *machine) {
-	if err := exec.Command("cp", filepath.Join(os.Getenv("SYSTOLE_LAB_BIN"), "process.test"), filepath.Join(active.root, "root")).Run(); err != nil {
+	if err := exec.Command("cp", filepath.Join(os.Getenv("SYSTOLE_BUILT"), "process.test"), filepath.Join(active.root, "root")).Run(); err != nil {
 		t.Fatal(err)
 	}
 	run(t, active, "/root/process.test -test.v -test.run Scope | tee /dev/stderr | grep -c 'PASS: TestServiceHasAScope'")

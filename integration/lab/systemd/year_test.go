@@ -47,7 +47,7 @@ func (c cost) String() string {
 	return text
 }
 
-func benchmarking() bool { return os.Getenv("SYSTOLE_YEAR") != "" || os.Getenv("SYSTOLE_HOST") != "" }
+func benchmarking() bool { return os.Getenv("SYSTOLE_BENCH") != "" }
 
 // league is one table. root is the variable that has the Debian of its machines.
 type league struct {
@@ -57,7 +57,7 @@ type league struct {
 }
 
 func TestYear(t *testing.T) {
-	if os.Getenv("SYSTOLE_YEAR") == "" {
+	if os.Getenv("SYSTOLE_BENCH") == "" {
 		t.Skip("a benchmark: make bench-year")
 	}
 	played := false

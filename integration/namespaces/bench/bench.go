@@ -1,6 +1,6 @@
 // Package bench measures on a real cluster in namespaces how long a command takes, how fast the resources of a dead
 // node start elsewhere, how much CPU time an idle daemon needs, and how long three machines need from power-on
-// until the web page is there. "make bench" runs it. It fails only if a figure is more than five times worse
+// until the web page is there. "make bench-load" runs it. It fails only if a figure is more than five times worse
 // than its target.
 package bench
 

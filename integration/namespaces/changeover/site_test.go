@@ -71,7 +71,7 @@ type site struct {
 // newSite returns when keepalived on a serves. conf gives the file of a machine with this priority and peer.
 func newSite(t *testing.T, conf func(n, peer *netlab.Node, priority int) string) *site {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	for _, program := range []string{"keepalived", "nginx"} {
 		if _, err := exec.LookPath(program); err != nil || os.Getuid() != 0 {

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 
 func needs(t *testing.T) {
 	if !wanted {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	if _, err := os.Stat("/usr/bin/mariadb-backup"); err != nil {
 		t.Skip("needs mariadb-server and mariadb-backup")

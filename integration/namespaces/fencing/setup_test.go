@@ -38,7 +38,7 @@ type pair struct {
 
 func begin(t *testing.T) *pair {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("make verify-all runs it, and so does make long")
+		t.Skip("a long test: make long runs it")
 	}
 	p := &pair{T: t}
 	var err error

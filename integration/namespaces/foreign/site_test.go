@@ -47,7 +47,7 @@ type site struct {
 // begin starts three nodes without resources. programs are the files that the test needs.
 func begin(t *testing.T, programs ...string) *site {
 	if !wanted {
-		t.Skip("real servers take minutes and need root: make foreign")
+		t.Skip("real servers take minutes and need root: make verify AREA=foreign")
 	}
 	for _, p := range programs {
 		if _, err := os.Stat(p); err != nil {

@@ -28,7 +28,7 @@ type wired struct {
 
 func wire(t *testing.T, detectWithin time.Duration) wired {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	ip, err := exec.LookPath("ip")
 	if err != nil {

@@ -87,7 +87,7 @@ func playInChild(t *testing.T, s site, flags ...string) string {
 
 func long(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 }
 

@@ -68,7 +68,7 @@ func (b *inbox) String() string {
 func begin(t *testing.T, nodes int, watched, more string) *site {
 	t.Helper()
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)

@@ -39,7 +39,7 @@ func TestClientsAreAsked(t *testing.T) {
 
 func TestDrillDecidesASuspicion(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	p := begin(t, nscluster.Bin())
 	for _, node := range []string{"a", "b"} {

@@ -23,7 +23,7 @@ location second disks role=Promoted 200: b
 // drilled is a cluster without a fence device, whose address is on a.
 func drilled(t *testing.T, nodes int, text string) pair {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	p := pair{T: t}
 	dir, err := os.MkdirTemp("/tmp", "d")

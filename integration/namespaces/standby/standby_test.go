@@ -175,7 +175,7 @@ func TestAgentThatAlwaysComplains(t *testing.T) {
 
 func TestFoundUnasked(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	p := begin(t, nscluster.Bin())
 	p.sh("b", spoil)
@@ -190,7 +190,7 @@ func TestFoundUnasked(t *testing.T) {
 
 func TestValidationThatHangs(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	p := begin(t, nscluster.Bin())
 	const include = "; echo 'include /run/extra.conf;' >>/run/etc/nginx.conf"

@@ -15,7 +15,7 @@ const backups = "/var/backups/site"
 // says from which day it is.
 func TestTenDaysOfBackups(t *testing.T) {
 	if !wanted {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	s := begin(t)
 	s.apply("apache", "app=own")

@@ -30,7 +30,7 @@ func fetchArchive() (string, error) {
 
 func eachServer(t *testing.T, test func(s *site, web string)) {
 	if !wanted {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	for _, web := range []string{"apache", "nginx"} {
 		t.Run(web, func(t *testing.T) { test(begin(t), web) })

@@ -114,7 +114,7 @@ func realServers() []realServer {
 // TestPoliteToRealServers repeats each check against its real server, from an address whose name resolves.
 func TestPoliteToRealServers(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
-		t.Skip("a long test: make verify-all runs it")
+		t.Skip("a long test: make long runs it")
 	}
 	for _, s := range realServers() {
 		t.Run(s.name, func(t *testing.T) {
