@@ -7,25 +7,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"systole/integration/sim/replay"
 )
 
 // This file runs a seed in virtual time. With the overlay of ./overlay, each seed gets a process of its own, in which it repeats exactly.
-
-// seedRuntime is nil without the overlay.
-var seedRuntime func(seed uint64) (end func())
 
 // reportEnv is set in the process of one seed, and names the file for its report.
 const reportEnv = "SYSTOLE_SIM_REPORT"
@@ -44,7 +39,7 @@ type simulation func(Options) Report
 func (s simulation) bubble(t *testing.T, o Options) (r Report) {
 	t.Run(fmt.Sprint("seed ", o.Seed), func(t *testing.T) {
 		switch {
-		case seedRuntime == nil:
+		case !replay.Possible():
 			r = s.play(t, o)
 		case os.Getenv(reportEnv) != "":
 			s.playForParent(t, o)
@@ -65,7 +60,7 @@ func (s simulation) play(t *testing.T, o Options) (r Report) {
 	var current atomic.Pointer[trace]
 	o.follow = current.Store
 	go watchTime(t.Context(), o.Seed, &current)
-	end := makeRepeatable(t, o.Seed)
+	end := replay.Begin(t, o.Seed)
 	synctest.Test(t, func(*testing.T) {
 		r = s(o)
 		time.Sleep(4 * time.Second) // a restart that was still being asked for gives up
@@ -76,21 +71,6 @@ func (s simulation) play(t *testing.T, o Options) (r Report) {
 		r.Problems = append(r.Problems, fmt.Sprintf(safety+"the history of %d reads and writes is not linearizable", n))
 	}
 	return r
-}
-
-// memoryLimit is where the garbage collector steps in although that may change the order of events. A usual seed needs less than 1 GiB.
-const memoryLimit = 4 << 30
-
-func makeRepeatable(t *testing.T, seed uint64) (end func()) {
-	if seedRuntime == nil {
-		return func() {}
-	}
-	cryptotest.SetGlobalRandom(t, seed)
-	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(memoryLimit)
-	runtime.GC()
-	runtime.GC() // the second one empties each sync.Pool
-	return seedRuntime(seed)
 }
 
 // stuck is how long a run may go on without an event at a later virtual time, in real time. Without this limit,
@@ -119,9 +99,8 @@ func inOwnProcess(t *testing.T) (r Report) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*stuck) // without preemption, an endless loop also stops watchTime
 	defer cancel()
 	file := filepath.Join(t.TempDir(), "report")
-	child := exec.CommandContext(ctx, "/proc/self/exe", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
-	child.Env = append(os.Environ(), "GOMAXPROCS=1", reportEnv+"="+file)
-	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) }
+	child := replay.Command(ctx, "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	child.Env = append(child.Env, reportEnv+"="+file)
 	out, failure := child.CombinedOutput()
 	text, err := os.ReadFile(file)
 	if err := cmp.Or(failure, err, json.Unmarshal(text, &r)); err != nil {

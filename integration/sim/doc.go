@@ -67,7 +67,7 @@
 //
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
-// A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (bubble_test.go). That runtime never preempts a
+// A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (./replay, bubble_test.go). That runtime never preempts a
 // goroutine, so some runs go without it. A seed holds for one commit only: turn each finding into a story.
 //
 // make sim runs 300 seeds. make sim-mutants removes rules from the product (integration/mutants), and checks that

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"systole/crm/consensus/lease"
+	"systole/integration/sim/replay"
 )
 
 // setting reads a number from the environment variable that make sim sets.
@@ -76,7 +77,7 @@ func eachSeed(t *testing.T, count uint64, play func(seed uint64) Report, judge f
 // failure describes a failed seed of a make target.
 func failure(target string, seed uint64, r Report) string {
 	again := "repeat"
-	if seedRuntime == nil {
+	if !replay.Possible() {
 		again = "this run had no overlay and cannot be repeated exactly; for a similar one"
 	}
 	return fmt.Sprintf("seed %d, %d nodes, %s:\n%s\n\n%s\n\n%s: make %s SEED=%[1]d COUNT=1", seed, r.Nodes, r.Mode, strings.Join(r.Problems, "\n"), r.Trace, again, target)
@@ -114,14 +115,8 @@ func TestSim(t *testing.T) {
 	}
 }
 
-func needsOverlay(t *testing.T) {
-	if seedRuntime == nil {
-		t.Skip("needs the overlay for Go's runtime: make sim-replay runs it")
-	}
-}
-
 func TestSeedsRepeat(t *testing.T) {
-	needsOverlay(t)
+	replay.NeedsOverlay(t)
 	play := func(seed uint64) Report { return bubble(t, Options{Seed: seed, twice: true}) }
 	eachSeed(t, quick, play, func(seed uint64, r Report) {
 		t.Logf("seed %d: %d nodes, %d events, trace %.6x", seed, r.Nodes, len(r.Events), sha256.Sum256([]byte(strings.Join(r.Events, "\n")+"\n")))
@@ -139,7 +134,7 @@ func startBeforeProof(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }
 
 // Each seed that fails is played again by bubble, which compares the two runs.
 func TestFailuresRepeat(t *testing.T) {
-	needsOverlay(t)
+	replay.NeedsOverlay(t)
 	cuts := func(f fault) bool { return f == isolation || f == healing }
 	for seed := range uint64(mutantSeeds) {
 		r := bubble(t, Options{Seed: seed + 1, Nodes: 3, Time: 20 * time.Second, timing: startBeforeProof, only: cuts, mode: &mode{}, deadlines: &deadlines{}})

@@ -1,8 +1,8 @@
-// Command overlay writes an overlay for Go's runtime with which a seed of the simulation repeats exactly, and prints the flag that selects it:
+// Command overlay writes an overlay for Go's runtime with which a seeded test repeats exactly, and prints the flag that selects it:
 //
-//	go test $(go run ./integration/sim/overlay build/replay) ./integration/sim
+//	go test $(go run ./integration/sim/overlay build/replay) ./integration/sim ./crm/node
 //
-// It runs at the top of the source tree, and leaves the Go installation as it is. If the overlay does not fit that installation, replay
+// It runs at the top of the source tree, and leaves the Go installation as it is. If the overlay does not fit that installation, the command
 // says so and prints no flag. Never build the product with the overlay: it makes the runtime's random numbers predictable.
 package main
 
@@ -47,7 +47,7 @@ func prepare(src, dir string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	files["integration/sim/seeded_test.go"] = hook
+	files["integration/sim/replay/seeded.go"] = hook
 	overlay, err := write(dir, files)
 	if err != nil {
 		return "", err
@@ -59,8 +59,8 @@ func prepare(src, dir string) (flag string, err error) {
 	return flag, nil
 }
 
-// hook gives the simulation's tests the function that only the changed runtime has.
-const hook = `package sim
+// hook gives package replay the function that only the changed runtime has.
+const hook = `package replay
 
 import "runtime"
 

@@ -20,6 +20,8 @@ var edits = []edit{
 	{"runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{1})"},
 	// The order of maps, and math/rand, from which raft draws its timeouts.
 	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif simOn && getg().bubble != nil { return simRand() }"},
+	// The order of a test's cases, if it keeps them in a map. What happens outside a bubble takes no numbers from the bubble.
+	{"runtime/rand.go", "return simRand() }", "return simRand() }\nif simOn && getg() == getg().m.curg { return simNext(&simOutside) }"},
 	{"runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := simPick(uint32(norder + 1))"},
 	// Timers that are due at the same instant.
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = cheaprand()\nif simOn { t.rand = uint32(simRand()) }"},
@@ -36,20 +38,23 @@ var edits = []edit{
 
 const generator = `
 var (
-	simOn    bool
-	simState uint64
+	simOn                bool
+	simState, simOutside uint64
 )
 
 // SimSeed begins a repeatable run, and returns the function that ends it.
 func SimSeed(seed uint64) (end func()) {
-	simOn, simState = true, seed*0xd1342543de82ef95
+	simOn, simState, simOutside = true, seed*0xd1342543de82ef95, seed
 	return func() { simOn = false }
 }
 
 //go:nosplit
-func simRand() uint64 {
-	simState += 0x9e3779b97f4a7c15
-	hi, lo := bits.Mul64(simState, simState^0xbf58476d1ce4e5b9)
+func simRand() uint64 { return simNext(&simState) }
+
+//go:nosplit
+func simNext(state *uint64) uint64 {
+	*state += 0x9e3779b97f4a7c15
+	hi, lo := bits.Mul64(*state, *state^0xbf58476d1ce4e5b9)
 	return hi ^ lo
 }
 
