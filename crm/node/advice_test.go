@@ -183,9 +183,8 @@ func TestEveryKindHasTestedAdviceOrAReason(t *testing.T) {
 func TestAdviceWorks(t *testing.T) {
 	for _, c := range adviceCases {
 		t.Run(string(c.kind)+"/"+c.name, func(t *testing.T) {
-			terminal := newTerminal(t)
 			synctest.Test(t, func(t *testing.T) {
-				a := &administrator{grow(t, c.nodes, 0, c.options...), terminal}
+				a := &administrator{grow(t, c.nodes, 0, c.options...)}
 				if c.nodes == 2 {
 					a.together()
 				} else {
@@ -205,10 +204,7 @@ func TestAdviceWorks(t *testing.T) {
 const lastsFor = 35 * time.Second
 
 // administrator types commands on the nodes of a cluster.
-type administrator struct {
-	*testCluster
-	terminal *terminal
-}
+type administrator struct{ *testCluster }
 
 // run types one command. The harness stands in for systemd.
 func (a *administrator) run(node, line string) {
@@ -217,7 +213,7 @@ func (a *administrator) run(node, line string) {
 		a.nodes[node].start(nil)
 		return
 	}
-	if status, output := a.terminal.run(a.nodes[node], line); status != 0 {
+	if status, output := a.nodes[node].execute(line); status != 0 {
 		a.t.Fatalf("%s# %s: status %d\n%s", node, line, status, output)
 	}
 }
@@ -243,7 +239,7 @@ func (a *administrator) fail(calls ...string) {
 func (a *administrator) failDuring(lines string, calls ...string) {
 	a.fail(calls...)
 	for line := range strings.SplitSeq(lines, "; ") {
-		a.terminal.run(a.nodes["a"], forced(line))
+		a.nodes["a"].execute(forced(line))
 		time.Sleep(3 * time.Second)
 	}
 	a.world.change(func() { clear(a.world.failOn) })

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -25,11 +27,12 @@ import (
 	"systole/crm/planning/scheduler"
 	"systole/crm/service/events"
 	"systole/integration/sim/fabric"
+	"systole/integration/sim/replay"
 	"systole/resources"
 )
 
 // These tests run complete nodes in virtual time, with a network in memory. Only the agents are
-// simple replacements.
+// simple replacements. With the overlay for Go's runtime, each test repeats exactly (integration/sim/replay).
 
 type testCluster struct {
 	t     *testing.T
@@ -305,6 +308,7 @@ func grow(t *testing.T, n, rsc int, options ...string) *testCluster {
 // growNamed is grow with given names. The first node is DC.
 func growNamed(t *testing.T, names []string, rsc int, options []string) *testCluster {
 	t.Helper()
+	replay.InBubble(t)
 	c := &testCluster{t: t, net: fabric.New(1), born: time.Now(), nodes: map[string]*testNode{},
 		world: &world{active: map[string]map[string]bool{}, open: map[string]bool{}, failOn: map[string]resources.Code{}}}
 	t.Cleanup(c.end)
@@ -402,12 +406,8 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 	n.endDeputy()
 	n.fabric = n.c.net.Attach(n.addr(), n.name)
 	n.cause = make(chan string, 1)
-	log := slog.New(slog.DiscardHandler)
-	if os.Getenv("SYSTOLE_TEST_LOG") != "" {
-		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", n.name)
-	}
 	nd, err := New(Config{
-		Name: n.name, Fabric: n.fabric, Timing: cmp.Or(n.timing, halfSecond()), Planner: n.c.plan, Log: log,
+		Name: n.name, Fabric: n.fabric, Timing: cmp.Or(n.timing, halfSecond()), Planner: n.c.plan, Log: testLog().With("node", n.name),
 		Clock:    func() time.Duration { return time.Hour + time.Since(n.c.born) },
 		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
@@ -437,6 +437,18 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop, n.ended = cancel, make(chan error, 1)
 	go func() { n.ended <- nd.Run(ctx) }()
+}
+
+// testLog is shown if SYSTOLE_TEST_LOG is set. A seeded test always writes it, because formatting a map takes a random number,
+// and a replay with the log must take the same course as the run without it.
+func testLog() *slog.Logger {
+	switch {
+	case os.Getenv("SYSTOLE_TEST_LOG") != "":
+		return slog.New(slog.NewTextHandler(os.Stderr, nil))
+	case replay.Seeded():
+		return slog.New(slog.NewTextHandler(io.Discard, nil))
+	}
+	return slog.New(slog.DiscardHandler)
 }
 
 // kernelGuard is what the kernel does for an address: it falls silent when the
@@ -511,6 +523,8 @@ func (c *testCluster) end() {
 	}
 	// net/http keeps a connection with an unread request for half a second, and no goroutine may outlive the test.
 	time.Sleep(time.Second)
+	// Two runs of a seed that have differed in anything are all but sure to draw different numbers here.
+	testLog().Info("the test has ended", "calls", c.world.calls, "random", rand.Uint64())
 }
 
 // holder is the node a resource runs on, and it is not the DC.

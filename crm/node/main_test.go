@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"systole/integration/sim/replay"
 )
 
 // basicTests are all that "go test -short" runs, unless -run chooses others. The race detector runs them too, so
@@ -50,17 +52,15 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(800) // clusters in virtual time make much garbage beside a small heap
 	goflag.Parse()
 	if run := goflag.Lookup("test.run").Value; testing.Short() && run.String() == "" {
-		_ = run.Set(patternOf(basicTests)) // it takes any string
+		_ = run.Set("^(" + strings.Join(namesOf(basicTests...), "|") + ")$") // it takes any string
 	}
-	m.Run()
+	replay.Main(m, "./crm/node")
 }
 
-// patternOf returns the value of -run that selects these tests.
-func patternOf(tests []func(*testing.T)) string {
-	var names []string
+func namesOf(tests ...func(*testing.T)) (names []string) {
 	for _, test := range tests {
 		qualified := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
 		names = append(names, path.Ext(qualified)[1:])
 	}
-	return "^(" + strings.Join(names, "|") + ")$"
+	return names
 }

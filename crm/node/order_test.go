@@ -122,85 +122,85 @@ func TestOrdersKeepTheirOrder(t *testing.T) {
 
 // Orders one after the other use one connection: each new one costs a handshake at both ends.
 func TestOrdersShareAConnection(t *testing.T) {
-	var opened atomic.Int32
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, struct{}{}) }))
-	srv.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { opened.Add(1); return ctx }
-	srv.Start()
-	defer srv.Close()
-	rpc := caller{srv.Client()}
-	for range 20 {
-		if err := rpc.call(t.Context(), srv.Listener.Addr().String(), "/rpc/order", struct{}{}, nil); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		var opened atomic.Int32
+		srv := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, struct{}{}) }))
+		srv.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { opened.Add(1); return ctx }
+		rpc := caller{srv.Client()}
+		for range 20 {
+			if err := rpc.call(t.Context(), "b:80", "/rpc/order", struct{}{}, nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if got := opened.Load(); got != 1 {
-		t.Errorf("20 orders in a row opened %d connections, want 1", got)
-	}
+		if got := opened.Load(); got != 1 {
+			t.Errorf("20 orders in a row opened %d connections, want 1", got)
+		}
+	})
 }
 
 // What waits for a node goes in few messages, also while another node does not answer. One that is refused for the moment is sent
 // again, and one that is refused for good is reported.
 func TestOrdersGoTogether(t *testing.T) {
-	var mu sync.Mutex
-	tries, messages := map[int]int{}, 0
-	verdict := func(m orderMessage) *refusal {
-		tries[m.Action]++
-		switch {
-		case m.Action == 1 && tries[1] < 3:
-			return &refusal{Reason: "busy", RetryLater: true}
-		case m.Action == 2:
-			return &refusal{Reason: "never"}
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		tries, messages := map[int]int{}, 0
+		verdict := func(m orderMessage) *refusal {
+			tries[m.Action]++
+			switch {
+			case m.Action == 1 && tries[1] < 3:
+				return &refusal{Reason: "busy", RetryLater: true}
+			case m.Action == 2:
+				return &refusal{Reason: "never"}
+			}
+			return nil
 		}
-		return nil
-	}
-	mux := http.NewServeMux()
-	mux.HandleFunc(pathOrders, func(w http.ResponseWriter, r *http.Request) {
-		together, err := rpc.Decode[[]orderMessage](r.Body)
-		mu.Lock()
-		defer mu.Unlock()
-		messages++
-		a := ordersAnswer{Refused: []*refusal{}}
-		for _, m := range together {
-			a.Refused = append(a.Refused, verdict(m))
-		}
-		if err != nil {
-			t.Error(err)
-		}
-		respond(w, http.StatusOK, a)
-	})
-	srv := httptest.NewServer(mux)
-	ended := make(chan struct{})
-	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
-	one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
+		mux := http.NewServeMux()
+		mux.HandleFunc(pathOrders, func(w http.ResponseWriter, r *http.Request) {
+			together, err := rpc.Decode[[]orderMessage](r.Body)
+			mu.Lock()
+			defer mu.Unlock()
+			messages++
+			a := ordersAnswer{Refused: []*refusal{}}
+			for _, m := range together {
+				a.Refused = append(a.Refused, verdict(m))
+			}
+			if err != nil {
+				t.Error(err)
+			}
+			respond(w, http.StatusOK, a)
+		})
+		const one, other = "b:80", "c:80"
+		ended := make(chan struct{})
+		mux.HandleFunc("c"+pathOrders, func(http.ResponseWriter, *http.Request) { <-ended })
+		srv := httptest.NewTestServer(t, mux)
 
-	posted := wake.NewQueue[controller.Event]()
-	d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, requestSlots: make(chan struct{}, maxOrderRequests)}
-	d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
-	term, end := context.WithCancel(t.Context())
-	d.begin(term)
-	for i := range 200 {
-		d.routeTo(other).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
-	}
-	for i := range 200 {
-		d.routeTo(one).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
-	}
-	<-posted.More()
-	events := posted.Take()
-	if r, ok := events[0].(controller.OrderRefused); !ok || r.Action != 2 || r.Reason != "never" {
-		t.Errorf("event %+v, want the refusal of action 2", events[0])
-	}
-	done := func() bool { mu.Lock(); defer mu.Unlock(); return len(tries) == 200 && tries[1] == 3 }
-	for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d of 200 orders have arrived, the first after %d attempts", len(tries), tries[1])
+		posted := wake.NewQueue[controller.Event]()
+		d := &dispatcher{name: "a", rpc: caller{srv.Client()}, heard: &beatInfos{}, post: posted.Post, requestSlots: make(chan struct{}, maxOrderRequests)}
+		d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
+		term, end := context.WithCancel(t.Context())
+		d.begin(term)
+		for i := range 200 {
+			d.routeTo(other).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
 		}
-	}
-	if messages > 10 {
-		t.Errorf("200 orders took %d messages", messages)
-	}
-	close(ended)
-	end()
-	d.workers.Wait()
-	srv.Close()
-	silent.Close()
+		for i := range 200 {
+			d.routeTo(one).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
+		}
+		<-posted.More()
+		events := posted.Take()
+		if r, ok := events[0].(controller.OrderRefused); !ok || r.Action != 2 || r.Reason != "never" {
+			t.Errorf("event %+v, want the refusal of action 2", events[0])
+		}
+		done := func() bool { mu.Lock(); defer mu.Unlock(); return len(tries) == 200 && tries[1] == 3 }
+		for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("%d of 200 orders have arrived, the first after %d attempts", len(tries), tries[1])
+			}
+		}
+		if messages > 10 {
+			t.Errorf("200 orders took %d messages", messages)
+		}
+		close(ended)
+		end()
+		d.workers.Wait()
+	})
 }
