@@ -25,6 +25,11 @@ var edits = []edit{
 	{"runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := simPick(uint32(norder + 1))"},
 	// Timers that are due at the same instant.
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = cheaprand()\nif simOn { t.rand = uint32(simRand()) }"},
+	// A select starts its timers in the order of its channels' addresses, which a garbage collection changes. Number the channels instead.
+	{"runtime/chan.go", "\tlock mutex\n", "lock mutex\nsimNumber uintptr\n"},
+	{"runtime/chan.go", "c.elemsize = uint16(elem.Size_)", "c.elemsize = uint16(elem.Size_)\nc.simNumber = simChannels.Add(1)"},
+	{"runtime/chan.go", "type hchan struct {", "var simChannels atomic.Uintptr\n\ntype hchan struct {"},
+	{"runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.simNumber"},
 	// A mutex changes its mode after 1 ms of real time.
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "func internal_sync_nanotime() int64 {\nif simOn { return 1 }"},
 	// Neither the real clock nor the number of earlier switches interrupts a goroutine.
