@@ -205,7 +205,7 @@ OVERLAY = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/overlay build/
 SEEDED  = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim
 
 replay: ## the stories of whole clusters in virtual time (PKG= RUN= SEED=)
-	@$(SEEDED) $(call test,$(or $(PKG),$(CLUSTERS)),$(OVERLAY) -count=1 $(if $(RUN),-v -run '$(RUN)'))
+	@$(SEEDED) $(call test,$(or $(PKG),$(CLUSTERS)),$(OVERLAY) -count=1 $(if $(RUN),-v -run '^$(RUN)$$'))
 
 sim: ## clusters under random faults (SEED= COUNT= NODES= RUN=TestChain)
 	$(SEEDED) SYSTOLE_SIM_COUNT=$(or $(COUNT),300) SYSTOLE_SIM_NODES=$(NODES) \

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Whether the overlay fits the installed Go is for make sim-replay to say: make test must pass with any Go.
+// Whether the overlay fits the installed Go is for make replay to say: make test must pass with any Go.
 func TestAnotherGoGetsAWarningAndNoOverlay(t *testing.T) {
 	src := t.TempDir()
 	if err := errors.Join(os.Mkdir(filepath.Join(src, "runtime"), 0o755), os.WriteFile(filepath.Join(src, "runtime/rand.go"), []byte("package runtime"), 0o644)); err != nil {

@@ -25,7 +25,7 @@ func Possible() bool { return seedRuntime != nil }
 // NeedsOverlay skips a test that shows that seeds repeat, if they cannot.
 func NeedsOverlay(t *testing.T) {
 	if !Possible() {
-		t.Skip("needs the overlay for Go's runtime: make sim-replay runs it")
+		t.Skip("needs the overlay for Go's runtime: make replay runs it")
 	}
 }
 
