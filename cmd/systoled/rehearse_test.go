@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -10,6 +13,7 @@ import (
 	"testing"
 
 	"systole/conf"
+	"systole/crm/api/exit"
 )
 
 // Whatever would end the next program, or cut its node off, is found while this one still runs.
@@ -69,10 +73,15 @@ func TestRehearsal(t *testing.T) {
 
 func TestReloadFromAnOldReleaseIsRefused(t *testing.T) {
 	d := startWitness(t)
-	before := d.describe()
-	before.Release = "1.3.0"
-	if err := before.checkSuccessor(d.conf); err == nil || !strings.Contains(err.Error(), "runs Systole 1.3.0") {
-		t.Errorf("got %v", err)
+	for _, old := range []string{"1.4.0", ""} { // the daemon of 1.4.0 does not name its release
+		before := d.describe()
+		before.Release = old
+		description, _ := json.Marshal(before)
+		var stderr strings.Builder
+		status := rehearse(d.conf, bytes.NewReader(description), io.Discard, &stderr)
+		if status != int(exit.Config) || !strings.Contains(stderr.String(), "1.4.0") {
+			t.Errorf("from the release %q: status %d, %s", old, status, &stderr)
+		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 func TestWhichReleasesAreTooOld(t *testing.T) {
 	for version, want := range map[string]bool{
 		Oldest(): false, Version(): false, Oldest() + "-2": false, "1.40.0": false, "2.0.0~rc1": false,
-		"1.3.0": true, "1.3.99": true, "0.9.0": true, "": true, "devel": true, "v0.0.0-20260101-fe024cc": true,
+		"1.4.0": true, "1.4.99": true, "0.9.0": true, "": true, "devel": true, "v0.0.0-20260101-fe024cc": true,
 	} {
 		if got := IsTooOld(version); got != want {
 			t.Errorf("IsTooOld(%q) = %v", version, got)

@@ -136,13 +136,12 @@ func (m *problemMonitor) announce(ctx context.Context, state *monitorState, foun
 	if hasQuorum {
 		situation.DC = m.store.DC().Leader
 	}
-	// The alerts call these three when they need them.
+	// The alerts call these two when they need them.
 	situation.Responsible = func(p problem.Problem) bool { return m.announcesEndOf(p, role, absent) }
-	situation.History = func() []problem.Problem {
+	situation.Shown = func() []problem.Problem {
 		m.history.events.CatchUp()
-		return m.withServices(m.history.events.OpenProblems())
+		return m.withAnnounced(found)
 	}
-	situation.Shown = func() []problem.Problem { return m.withAnnounced(found) }
 	m.notifier.Announce(situation)
 	m.history.recordProblemChanges(ctx, changes, hasQuorum)
 }

@@ -276,7 +276,6 @@ func (n *Node) backgroundLoops() []func(context.Context) {
 		n.host.markWitness,
 		n.departure.strays.run,
 		n.intake.watchdog.run,
-		n.keepPreviousMarks,
 		n.api.history.events.Run,
 		n.api.history.learnEvents,
 		n.api.history.writePending,

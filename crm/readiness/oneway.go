@@ -12,8 +12,8 @@ import (
 
 // This file recognizes the moves that cannot be taken back, because a newer release of a server may convert its data.
 
-// OneWayNote ends the finding about such a server. Do not reword it: a node of release 1.4.0 sends these words but
-// not [Blocker.OneWay], so they are the only sign that its blocker is of this kind.
+// OneWayNote ends the finding about such a server. Do not reword it: a blocker that is made of that finding lacks
+// [Blocker.OneWay], also from a node of release 1.5.0, so these words are the only sign of its kind.
 const OneWayNote = "A move to the newer release is one-way, because that may convert the data"
 
 // BarsUndo reports whether the move must not be taken back once it has begun.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/api/exit"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
 	"systole/crm/planning/status"
@@ -18,9 +17,6 @@ import (
 func (s *Source) Health(ctx context.Context) (v verdict.Verdict, _ error) {
 	if s.client != nil {
 		err := WithExitCode(s.client.Do(ctx, http.MethodGet, api.PathHealth, nil, &v))
-		if exit.Of(err) == exit.Software { // as from a daemon that does not know this path
-			return s.healthBeforeReload(ctx)
-		}
 		return v, err
 	}
 	c, err := s.ReadLocal(ctx)
@@ -31,17 +27,4 @@ func (s *Source) Health(ctx context.Context) (v verdict.Verdict, _ error) {
 	f := health.Facts{Status: status.Unpack(c.Root(), now), Now: now}
 	f.Forecast = forecast.Make(forecast.Facts{Status: f.Status, Devices: fencing.Ways})
 	return verdict.Of(f.Forecast.Given(health.Find(f))), nil
-}
-
-// healthBeforeReload asks a daemon of release 1.4.0, which still runs between the upgrade of the package and its reload.
-func (s *Source) healthBeforeReload(ctx context.Context) (verdict.Verdict, error) {
-	var f forecast.Forecast
-	open, err := s.client.Problems(ctx)
-	if err == nil {
-		err = s.client.Do(ctx, http.MethodGet, api.PathFailover, nil, &f)
-	}
-	if err != nil {
-		return verdict.Verdict{}, WithExitCode(err)
-	}
-	return verdict.Of(f.Given(open)), nil
 }

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/readiness"
 	"systole/crm/service/fencesetup"
-	"systole/crm/service/previous"
 	"systole/resources"
 )
 
@@ -88,11 +86,6 @@ func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []stri
 	}
 	defer release()
 	protected, err := fencesetup.Protect(ctx, machines, nodes, mirrorParameters(doc, name, c.Now()))
-	if errors.Is(err, previous.ErrUnknownRequest) {
-		// A node runs an older release. That must not fail the update of a site, which repeats this command later.
-		c.Warn("the mirror %s is not protected yet, because %v; repeat this after its upgrade", name, err)
-		return nil
-	}
 	if err == nil {
 		c.IO.Printf("The mirror %s has a shared secret on %s, and its disks can be compared.\n",
 			name, strings.Join(protected, " and "))

@@ -58,9 +58,6 @@ func (s *session) resolveSecrets(ctx context.Context) error {
 func (s *session) withValues(
 	ctx context.Context, configuration *cib.Element, site template.Site, isRebuilding bool,
 ) (*cib.Element, error) {
-	if !site.MayStore(s.Cluster) {
-		return configuration, nil
-	}
 	names := site.Names()
 	values, current := form.Read(site.Answers.Text), catalog.StoredSites(configuration)[names].Values
 	for name, value := range maps.Clone(values) {
@@ -97,9 +94,9 @@ func (s *session) commit(ctx context.Context, site template.Site, isRebuilding b
 	return d.Commit(ctx)
 }
 
-// storeValues commits the site's values, unless the CIB has them already, or may not have them yet.
+// storeValues commits the site's values, unless the CIB has them already.
 func (s *session) storeValues(ctx context.Context, site template.Site, isRebuilding bool) error {
-	if site.IsStored(s.Cluster) || !site.MayStore(s.Cluster) {
+	if site.IsStored(s.Cluster) {
 		return nil
 	}
 	if isRebuilding { // the resources must get the changed values too

@@ -166,13 +166,10 @@ func (s problemSet) has(id string) bool {
 
 // wanted is what the recipients should know, as far as this node is responsible for it.
 type wanted struct {
-	announced problemSet // open according to this node's announcements
-	fresh     problemSet // those that it has announced just now
-	// sendable are the announced problems that are really found now, and those that a DC of release 1.4.0 has taken over.
-	sendable problemSet
-	ended    map[string]time.Time // by ID, when a problem with an open receipt has ended
-	// endedByOlderDC are the IDs of problems whose end a DC of release 1.4.0 has sent.
-	endedByOlderDC map[string]bool
+	announced problemSet           // open according to this node's announcements
+	fresh     problemSet           // those that it has announced just now
+	sendable  problemSet           // those that are really found now
+	ended     map[string]time.Time // by ID, when a problem with an open receipt has ended
 }
 
 // reconcile makes the changes to a recipient's receipts that need no message. It reports whether there were any.
@@ -204,13 +201,13 @@ func (l Ledger) openReceipts(to Target, w wanted, now time.Time) (changed bool) 
 	return changed
 }
 
-// closeReceipts closes the receipts of ended problems that were never sent, or whose end a DC of 1.4.0 has sent.
+// closeReceipts closes the receipts of ended problems that were never sent.
 func (l Ledger) closeReceipts(to Target, w wanted, now time.Time) (changed bool) {
 	key := to.ledgerKey()
 	for id, r := range l[key] {
 		_, ended := w.ended[id]
 		neverSent := ended && !r.State.mayBeKnown()
-		if !r.Problem.Over() && (neverSent || w.endedByOlderDC[id]) {
+		if !r.Problem.Over() && neverSent {
 			r.Problem.Until = now
 			l.setState(key, r.Problem, received, now)
 			changed = true
@@ -249,18 +246,11 @@ func (r receipt) lacks(p problem.Problem, to Target) bool {
 	return p.Graver(r.Problem) || p.Severity != r.Problem.Severity
 }
 
-// known returns the open problems that a recipient has received. unrecorded are those that nodes of release 1.4.0 have announced;
-// they count as received unless a receipt says otherwise.
-func (l Ledger) known(to Target, unrecorded []problem.Problem) (known []problem.Problem) {
-	receipts := l[to.ledgerKey()]
-	for _, r := range receipts {
+// known returns the open problems that a recipient has received.
+func (l Ledger) known(to Target) (known []problem.Problem) {
+	for _, r := range l[to.ledgerKey()] {
 		if r.State == received && !r.Problem.Over() {
 			known = append(known, r.Problem)
-		}
-	}
-	for _, p := range unrecorded {
-		if _, has := receipts[p.ID()]; !has {
-			known = append(known, p)
 		}
 	}
 	slices.SortFunc(known, problem.Compare)

@@ -22,26 +22,11 @@ import (
 	"systole/crm/api/problem"
 	"systole/crm/config/cib"
 	"systole/crm/service/alerts/alerttest"
-	"systole/crm/service/previous"
 )
 
 const chat = `<alerts><alert id="w" path="webhook">` + onlyProblems + `<recipient id="w1" value="http://chat"/></alert></alerts>`
 
-// olderPeer is a node b that runs release 1.4.0.
-type olderPeer struct{ t *testing.T }
-
-func (olderPeer) Names() []string { return []string{"b"} }
-
-func (olderPeer) Exchange(context.Context, string, Ledger) (Ledger, error) {
-	return nil, previous.ErrUnknownRequest
-}
-
-func (p olderPeer) Relay(context.Context, string, Message) (Attempt, error) {
-	p.t.Error("a node of release 1.4.0 was asked to deliver")
-	return Attempt{}, previous.ErrUnknownRequest
-}
-
-// chatRig is a dispatcher beside an olderPeer, with a chat whose answer the test chooses.
+// chatRig is a dispatcher with a chat whose answer the test chooses.
 type chatRig struct {
 	*Dispatcher
 	listener
@@ -54,7 +39,6 @@ func newChatRig(t *testing.T) *chatRig {
 	r.answerWith(nil)
 	r.Dispatcher = r.begin(t, flag(true), &strings.Builder{})
 	synctest.Wait()
-	r.Peers = olderPeer{t}
 	r.Deliver = func(ctx context.Context, c Call) error {
 		r.attempts.Add(1)
 		if err := (*r.answer.Load())(c); err != nil {
@@ -179,8 +163,8 @@ func TestEndIsSentOnlyIfSomeVersionHasArrived(t *testing.T) {
 	}
 }
 
-// The recipient may have the opening from a DC of release 1.4.0, so it needs the end.
-func TestEndOfAProblemOfAnOlderDC(t *testing.T) {
+// The recipient may have the opening of a problem whose receipt is lost, so it needs the end.
+func TestEndOfAProblemWithoutAReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newChatRig(t)
 		adopted := situation([]problem.Problem{down})
@@ -188,26 +172,6 @@ func TestEndOfAProblemOfAnOlderDC(t *testing.T) {
 		r.hold(adopted)
 		r.hold(situation(nil, over(down)))
 		r.expect(t, over(down))
-	})
-}
-
-func TestOlderDCTakesOverAnUndeliveredProblem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		follower := func(history ...problem.Problem) Situation {
-			s := situation(history)
-			s.Announced, s.Found, s.DC = nil, nil, "b"
-			s.Responsible = func(problem.Problem) bool { return false }
-			return s
-		}
-		r := newChatRig(t)
-		r.answerWith(errors.New("no route to host"))
-		r.hold(situation([]problem.Problem{down}, down))
-		r.hold(follower(down))
-		r.answerWith(nil)
-		r.hold(follower(down))
-		r.hold(follower()) // b sends the end
-		r.hold(situation(nil))
-		r.expect(t, down)
 	})
 }
 
@@ -225,7 +189,7 @@ func TestLedgerFile(t *testing.T) {
 	first.saveLedger(finished)
 	second.loadLedger()
 	text, _ := file.Load()
-	if known := second.problems.ledger.known(to, nil); len(known) != 1 || known[0].String() != down.String() || strings.Contains(string(text), "hush") {
+	if known := second.problems.ledger.known(to); len(known) != 1 || known[0].String() != down.String() || strings.Contains(string(text), "hush") {
 		t.Errorf("read %v from %s", known, text)
 	}
 }

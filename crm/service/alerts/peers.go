@@ -13,7 +13,6 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/consensus/wake"
-	"systole/crm/service/previous"
 )
 
 // This file lets alerts survive the failure of a node, or of its way to a recipient. Nodes exchange their ledgers (the
@@ -30,7 +29,7 @@ const (
 // Peers are the other nodes of the cluster.
 type Peers interface {
 	Names() []string
-	// Exchange calls [Dispatcher.MergeLedger] on a node. It returns [previous.ErrUnknownRequest] if the node runs release 1.4.0.
+	// Exchange calls [Dispatcher.MergeLedger] on a node.
 	Exchange(ctx context.Context, node string, own Ledger) (Ledger, error)
 	// Relay calls [Dispatcher.DeliverForPeer] on a node.
 	Relay(ctx context.Context, node string, m Message) (Attempt, error)
@@ -56,15 +55,6 @@ func (f LedgerFile) Load() ([]byte, error) {
 
 // Save implements Storage.
 func (f LedgerFile) Save(text []byte) error { return renameio.WriteFile(string(f), text, 0o600) }
-
-// peerState is how a node has answered the last exchange.
-type peerState int
-
-const (
-	silent       peerState = iota // also the state of a node that has not been asked
-	olderRelease                  // it runs release 1.4.0, which has no ledger and relays nothing
-	answering
-)
 
 // Message is a message about problems for one recipient. It has no address and no secret: each node uses its own configuration.
 type Message struct {
@@ -177,14 +167,14 @@ func (s *sender) route() []string {
 	s.problems.mu.Lock()
 	defer s.problems.mu.Unlock()
 	var others []string
-	for node, state := range s.problems.peers {
-		if state == answering && node != s.via {
+	for node, answered := range s.problems.answered {
+		if answered && node != s.via {
 			others = append(others, node)
 		}
 	}
 	slices.Sort(others)
 	route := []string{s.Node}
-	if s.problems.peers[s.via] == answering {
+	if s.problems.answered[s.via] {
 		route = []string{s.via, s.Node}
 	}
 	for i := range min(len(others), maxRelays) {
@@ -213,16 +203,13 @@ func (t *Dispatcher) exchange(ctx context.Context) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	own, names := t.MergeLedger(nil), t.Peers.Names()
-	states := make([]peerState, len(names))
+	answers := make([]bool, len(names))
 	var wait sync.WaitGroup
 	for i, node := range names {
 		wait.Go(func() {
-			switch theirs, err := t.Peers.Exchange(ctx, node, own); {
-			case err == nil:
+			if theirs, err := t.Peers.Exchange(ctx, node, own); err == nil {
 				t.MergeLedger(theirs)
-				states[i] = answering
-			case errors.Is(err, previous.ErrUnknownRequest):
-				states[i] = olderRelease
+				answers[i] = true
 			}
 		})
 	}
@@ -231,15 +218,15 @@ func (t *Dispatcher) exchange(ctx context.Context) (complete bool) {
 	ps := &t.problems
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	peers := map[string]peerState{}
+	answered := map[string]bool{}
 	for i, node := range names {
-		if before, asked := ps.peers[node]; asked && before == silent && states[i] != silent {
+		if before, asked := ps.answered[node]; asked && !before && answers[i] {
 			ps.reunited = time.Now()
 		}
-		peers[node] = states[i]
+		answered[node] = answers[i]
 	}
-	ps.peers = peers
-	return !slices.Contains(states, silent)
+	ps.answered = answered
+	return !slices.Contains(answers, false)
 }
 
 // shareLedger exchanges the ledger after each change, and again until every node has answered.

@@ -1,7 +1,6 @@
 package alerts
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -42,8 +41,8 @@ type Situation struct {
 	// DC is the DC's name, or "". Absent are the offline nodes, if this node is the DC.
 	DC     string
 	Absent []string
-	// History returns the problems that any node has announced as open, and Shown those that "crm health" lists. Both may be slow.
-	History, Shown func() []problem.Problem
+	// Shown returns the problems that "crm health" lists. It may be slow.
+	Shown func() []problem.Problem
 }
 
 // problemState is the part of a Dispatcher that sends problems.
@@ -55,7 +54,7 @@ type problemState struct {
 	wanted       wanted
 	missingSince map[string]time.Time // by ID, the problems with an open receipt that are neither announced nor found
 	senders      map[string]*sender   // the running ones, by ledger key
-	peers        map[string]peerState // as of the last exchange
+	answered     map[string]bool      // by node, whether it has answered the last exchange
 	reunited     time.Time            // when a silent node last answered again
 
 	unsaved, unshared chan struct{} // signal a change of the ledger
@@ -78,7 +77,6 @@ func (t *Dispatcher) Announce(s Situation) {
 	ps.mu.Lock()
 	before, open := ps.situation, ps.ledger.open()
 	ps.situation = s
-	dcIsOlder := ps.peers[s.DC] == olderRelease
 	ps.mu.Unlock()
 	if s.DC != before.DC || !slices.Equal(s.Absent, before.Absent) {
 		wake.Nudge(ps.unshared)
@@ -87,18 +85,11 @@ func (t *Dispatcher) Announce(s Situation) {
 	if len(s.Announced) > 0 || len(open) > 0 { // otherwise nothing can be due, and an idle node need not read its alerts
 		targets = t.builtinTargets()
 	}
-	var history problemSet
-	if dcIsOlder && len(open) > 0 {
-		history = setOf(s.History())
-	}
 
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.targets = targets
 	ps.updateWanted(open)
-	if history != nil {
-		ps.wanted.addOlderDC(open, history)
-	}
 	for _, to := range targets {
 		if ps.ledger.reconcile(to, ps.wanted, s.At) {
 			ps.ledgerChanged()
@@ -159,7 +150,7 @@ func (ps *problemState) addEnded(w *wanted, open []problem.Problem, found proble
 		}
 		missingSince[id] = since
 		// A node that is offline for the cluster, but still answers, sends the ends of its problems itself.
-		observerAnswers := ps.peers[p.SeenBy] != silent
+		observerAnswers := ps.answered[p.SeenBy]
 		switch until, hadEnded := ps.wanted.ended[id]; {
 		case w.fresh[id].Over():
 			w.ended[id] = w.fresh[id].Until
@@ -170,20 +161,6 @@ func (ps *problemState) addEnded(w *wanted, open []problem.Problem, found proble
 		}
 	}
 	return missingSince
-}
-
-// addOlderDC allows for a DC of release 1.4.0, which takes all that is in the history for delivered, and sends the ends itself.
-func (w *wanted) addOlderDC(open []problem.Problem, history problemSet) {
-	w.endedByOlderDC = map[string]bool{}
-	for _, p := range open {
-		switch id := p.ID(); {
-		case p.SeenBy != "": // not the DC's
-		case !history.has(id):
-			w.endedByOlderDC[id] = true
-		case history[id].Severity == p.Severity && history[id].Handling == p.Handling: // else that DC has sent a later version
-			w.sendable[id] = p
-		}
-	}
 }
 
 // sender delivers problems to one recipient, until it lacks nothing.
@@ -369,7 +346,7 @@ func (s *sender) compose(to Target, due []problem.Problem, alone bool) (e Event,
 	ps.mu.Lock()
 	situation := ps.situation
 	ps.mu.Unlock()
-	history, shown := lists.Filter(situation.History(), to.wantsProblem), lists.Filter(situation.Shown(), to.wantsProblem)
+	shown := lists.Filter(situation.Shown(), to.wantsProblem)
 	isShown := setOf(shown)
 	for _, p := range due { // Shown is evaluated later than the difference, and may have lost one
 		if !p.Over() && !isShown.has(p.ID()) {
@@ -377,8 +354,7 @@ func (s *sender) compose(to Target, due []problem.Problem, alone bool) (e Event,
 		}
 	}
 	ps.mu.Lock()
-	ofOlderRelease := func(p problem.Problem) bool { return ps.peers[cmp.Or(p.SeenBy, situation.DC)] == olderRelease }
-	known := ps.ledger.known(to, lists.Filter(history, ofOlderRelease))
+	known := ps.ledger.known(to)
 	ps.mu.Unlock()
 	isKnown := setOf(known)
 	if isDue := setOf(due); alone {

@@ -30,7 +30,7 @@ func over(p problem.Problem) problem.Problem {
 // situation is that of a DC that finds and has announced the open problems, and announces changed just now.
 func situation(open []problem.Problem, changed ...problem.Problem) Situation {
 	all := func() []problem.Problem { return open }
-	return Situation{At: time.Now(), Announced: open, Found: open, Changed: changed, DC: "a", History: all, Shown: all,
+	return Situation{At: time.Now(), Announced: open, Found: open, Changed: changed, DC: "a", Shown: all,
 		Responsible: func(problem.Problem) bool { return true }}
 }
 
@@ -95,7 +95,7 @@ func TestAnnouncementIsNoProofOfAMail(t *testing.T) {
 		mine, theirs := down, down
 		mine.Services, theirs.Services, theirs.SeenBy = []string{"www"}, []string{"www"}, "b"
 		s := situation([]problem.Problem{mine})
-		s.History = func() []problem.Problem { return []problem.Problem{mine, theirs} }
+		s.Shown = func() []problem.Problem { return []problem.Problem{mine, theirs} }
 		dispatcher.Announce(s)
 		synctest.Wait()
 		if want := []string{"m1 " + down.Summary}; !slices.Equal(l.all(), want) {

@@ -5,9 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"strings"
-
-	"systole/crm/service/previous"
 )
 
 // This file gives a DRBD resource a shared secret, and the checksum with which its disks are compared. DRBD disconnects
@@ -44,9 +41,6 @@ func Protect(
 	}
 	for _, s := range sides { // all files become private before the secret is written to any
 		if _, err := machines.Run(ctx, s.node, Script{"mirror-hide", []string{conf, name}}); err != nil {
-			if strings.Contains(err.Error(), "has no step") { // that is how an older release answers
-				err = fmt.Errorf("%s %w", s.node, previous.ErrUnknownRequest)
-			}
 			return nil, err
 		}
 	}

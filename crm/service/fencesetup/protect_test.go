@@ -3,23 +3,22 @@ package fencesetup
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"strings"
 	"testing"
-
-	"systole/crm/service/previous"
 )
 
 // protecting is a world whose daemons know the scripts of [Protect], except on the node older.
 type protecting struct {
 	*world
-	older string
+	failing string // the node on which the file cannot be made private
 }
 
 func (p protecting) Run(ctx context.Context, node string, s Script) (string, error) {
 	switch {
-	case s.Name == "mirror-hide" && node == p.older:
-		return "", errors.New(`this release of Systole has no step "mirror-hide"; upgrade it`)
+	case s.Name == "mirror-hide" && node == p.failing:
+		return "", fs.ErrPermission
 	case s.Name == "mirror-protect":
 		s.Name = "mirror-adjust"
 	}
@@ -54,8 +53,8 @@ func TestProtectGivesBothSidesOneSecret(t *testing.T) {
 // Sides that disagree would not reconnect.
 func TestProtectChangesAllSidesOrNone(t *testing.T) {
 	p := protecting{newWorld(), "b"}
-	if err := p.protect(t); !errors.Is(err, previous.ErrUnknownRequest) || !maps.Equal(p.state, newWorld().state) {
-		t.Errorf("beside an older release: %v, %v", err, p.state)
+	if err := p.protect(t); !errors.Is(err, fs.ErrPermission) || !maps.Equal(p.state, newWorld().state) {
+		t.Errorf("with a file that stays readable: %v, %v", err, p.state)
 	}
 	for lost := 1; ; lost++ {
 		p := protecting{world: newWorld()}

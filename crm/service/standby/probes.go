@@ -170,8 +170,6 @@ type standbyRequest struct {
 	// Config is the [clientConfig] for which the Ports are valid.
 	Config string
 	Ports  []readiness.Port
-	// Questions has an empty one for each port, which release 1.4.0 expects.
-	Questions []client.Question
 }
 
 // standbyResponse is what the standby sees itself. The holder adds the replies, by probing the standby's address Own.

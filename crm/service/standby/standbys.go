@@ -83,7 +83,6 @@ func (h *localAddress) standbyPorts(ctx context.Context, s readiness.Standby) (s
 		hasServed := p.Answered || p.Visited
 		return p.Certainty == readiness.Declared || (p.Certainty == readiness.Likely && hasServed)
 	})
-	req.Questions = make([]client.Question, len(req.Ports))
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	there, err := standbyRoute.Local(h.cfg.Node, h.describeStandby).Ask(ctx, h.cfg.Peers, s.Node, req)

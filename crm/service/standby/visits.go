@@ -11,7 +11,6 @@ import (
 
 	"systole/agents/support/client"
 	"systole/crm/readiness"
-	"systole/crm/service/previous"
 	"systole/crm/view/lists"
 )
 
@@ -257,18 +256,14 @@ type tryResponse struct {
 	Routed bool
 }
 
-// tryFrom has a node send the requests. The response is empty if node is "", or runs a release that cannot send them.
+// tryFrom has a node send the requests. The response is empty if node is "".
 func (h *localAddress) tryFrom(ctx context.Context, node string, req tryRequest) (tryResponse, error) {
 	if node == "" {
 		return tryResponse{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout*time.Duration(1+len(req.Requests)/parallelVisits))
 	defer cancel()
-	got, err := tryRoute.Local(h.cfg.Node, h.try).Ask(ctx, h.cfg.Peers, node, req)
-	if previous.LacksRequest(err) {
-		return tryResponse{}, nil
-	}
-	return got, err
+	return tryRoute.Local(h.cfg.Node, h.try).Ask(ctx, h.cfg.Peers, node, req)
 }
 
 // try answers a tryRequest.

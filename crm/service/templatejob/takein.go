@@ -17,7 +17,7 @@ import (
 // into the cluster's configuration, which is called taking them in. Releases up to 1.4.0 kept the values only on the
 // machines, where no backup of the cluster finds them.
 
-// TakeInOrder is the order of the job that does it. The job skips a site while one of its machines runs such a release.
+// TakeInOrder is the order of the job that does it.
 const TakeInOrder = `{"task":"take-in"}`
 
 const (

@@ -92,17 +92,6 @@ func (s Site) IsStored(c Cluster) bool {
 	return maps.Equal(c.Stored[s.Names()].Values, form.Read(s.Answers.Text))
 }
 
-// MayStore reports whether the cluster may keep the site's values. It may not begin to while one of the machines runs
-// a release that changes only its own record: the next command would take such a change back.
-func (s Site) MayStore(c Cluster) bool {
-	ignoresStoredValues := func(node string) bool {
-		m := c.Machine(node)
-		return c.IsMember(node) && m.Error == "" && !m.TakesJobs
-	}
-	_, isStored := c.Stored[s.Names()]
-	return isStored || !slices.ContainsFunc(s.Nodes.List(), ignoresStoredValues)
-}
-
 // explicit returns answers in canonical form, with the defaults filled in, and without those that do not apply.
 func (t *Template) explicit(answers form.Answers) form.Answers {
 	all := form.Answers{}

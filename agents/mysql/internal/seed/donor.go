@@ -30,8 +30,7 @@ type Offer struct {
 	Series string // such as "MariaDB 10.11"
 	Size   int64  // an estimate, in bytes
 	Login  string // the password of the agent's account in the copy
-	// Format is nil if the primary runs Systole 1.2.
-	Format *Format `json:",omitempty"`
+	Format Format
 	// Release has the contents of the files in which MariaDB records the data's version, by file name.
 	Release map[string]string `json:",omitempty"`
 }
@@ -79,12 +78,12 @@ func (s *Seeder) runningLayout(ctx context.Context) (optionfile.Settings, error)
 }
 
 // dataFormat returns the format of this server's data, with the actual sizes of its system tablespace files.
-func (s *Seeder) dataFormat(set optionfile.Settings) *Format {
+func (s *Seeder) dataFormat(set optionfile.Settings) Format {
 	format := formatOf(set)
 	for i, file := range format.System {
 		format.System[i].Size = disk.Size(s.spacePath(set, file))
 	}
-	return &format
+	return format
 }
 
 func (s *Seeder) dataRelease() map[string]string {

@@ -81,11 +81,9 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set optionfile.Se
 	if o.Series != series {
 		return o, fmt.Errorf("%s runs %s, but %s has %s: install the same release series", from, o.Series, s.Node, series)
 	}
-	if o.Format != nil {
-		if name, value := formatOf(set).mismatch(*o.Format); name != "" {
-			return o, fmt.Errorf("%s on %s does not fit the data on %s, which has %s: set it as on %[3]s",
-				optionfile.VariableName(name), s.Node, from, value)
-		}
+	if name, value := formatOf(set).mismatch(o.Format); name != "" {
+		return o, fmt.Errorf("%s on %s does not fit the data on %s, which has %s: set it as on %[3]s",
+			optionfile.VariableName(name), s.Node, from, value)
 	}
 	return o, s.checkRoom(set, o.Size)
 }

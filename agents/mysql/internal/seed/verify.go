@@ -60,7 +60,7 @@ func readRow(ctx context.Context, c *session.Session, t session.Table) error {
 	return err
 }
 
-// isBrokenOn reports whether the primary confirms that it cannot read t either. Systole 1.2 never confirms that.
+// isBrokenOn reports whether the primary confirms that it cannot read t either.
 func (s *Seeder) isBrokenOn(ctx context.Context, primary func(context.Context) (string, error), t session.Table) bool {
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/3)
 	defer cancel()

@@ -17,7 +17,6 @@ import (
 	"systole/crm/config/cib"
 	"systole/crm/readiness"
 	"systole/crm/service/cluster"
-	"systole/crm/service/previous"
 	"systole/crm/service/rpc"
 	"systole/crm/view/lists"
 )
@@ -162,7 +161,7 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 		return c, err
 	}
 	roots, err := s.fromUnits(ctx, rootsRoute, s.Services.DocumentRoots, scope.Units, from, to)
-	if err != nil && !previous.LacksRequest(err) {
+	if err != nil {
 		return c, err
 	}
 	scope.Patterns, scope.DocumentRoots = slices.Concat(scope.Patterns, named), lists.SortedSet(roots)

@@ -250,20 +250,18 @@ func (s *story) beforeJobs(t *Template, r template.Rollout, c Cluster) error {
 		}
 		return s.commit(r.Site, edit, c, r.Site.Values.Workload().Stores())
 	case !r.Loaded:
-		s.store(r.Site, c, r.Lost)
+		s.store(r.Site, r.Lost)
 	case len(c.Stored[t.Names()].Values) == 0 && c.Unchecked() == "":
 		latest, err := t.Latest(c)
-		s.store(latest, c, false)
+		s.store(latest, false)
 		return err
 	}
 	return nil
 }
 
-func (s *story) store(site Site, c Cluster, isRebuilding bool) {
-	if site.MayStore(c) {
-		stored := catalog.Stored{Values: form.Read(site.Answers.Text), IsRebuilding: isRebuilding}
-		s.draft.Replace(site.Names().Store(s.draft.Configuration(), stored))
-	}
+func (s *story) store(site Site, isRebuilding bool) {
+	stored := catalog.Stored{Values: form.Read(site.Answers.Text), IsRebuilding: isRebuilding}
+	s.draft.Replace(site.Names().Store(s.draft.Configuration(), stored))
 }
 
 // commit makes an edit, prints what it changes, and stores the site's values.
@@ -275,7 +273,7 @@ func (s *story) commit(site Site, edit template.Edit, c Cluster, isRebuilding bo
 	}
 	s.out.say("commit; skipped: %q", skipped)
 	s.out.quote(differences(before, s.shown()))
-	s.store(site, c, isRebuilding)
+	s.store(site, isRebuilding)
 	return nil
 }
 

@@ -73,7 +73,7 @@ func (s *story) load(site Site, c Cluster, job template.Job) error {
 		s.out.text("site.crm", site.Script())
 		s.out.quote(site.ExistingResources)
 		s.configure(site.Script())
-		s.store(site, c, false)
+		s.store(site, false)
 		s.checkCatalog(site)
 		return nil
 	})

@@ -211,12 +211,12 @@ func TestValuesChangeOnlyWhereTheSiteRuns(t *testing.T) {
 	})
 }
 
-// Release 1.4.0 changes only its own record, which the next command would take back from stored values.
-func TestValuesAreTakenInOnceNoMachineLags(t *testing.T) {
+// A machine that does not answer may have the newest record.
+func TestValuesAreTakenInOnceAllMachinesAnswer(t *testing.T) {
 	forEach(t, allKinds, func(s *story, k kind) {
 		site, _ := catalog.SiteOf(s.last.key)
 		s.draft.Replace(site.Forget(s.draft.Configuration()))
-		s.succeeds("b lags", k.on("a", ""), "b upgrades", "b fails", k.on("a", ""))
+		s.succeeds("b fails", k.on("a", ""))
 		s.stores("address", "")
 		s.has("the plan", s.succeeds("b returns", k.on("b", "")), nothingToDo)
 		s.stores("address", "192.0.2.10")

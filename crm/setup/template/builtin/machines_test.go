@@ -73,7 +73,7 @@ func newMachine(node string, number int) *machine {
 	running := func(name string) inspect.Unit { return inspect.Unit{Name: name, Enabled: true, Active: true} }
 	postgres := []string{"postgres"}
 	m := inspect.Machine{
-		Node: node, Release: thisRelease, TakesJobs: true, Rendered: new(""),
+		Node: node, Release: thisRelease, Rendered: new(""),
 		Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 		Nets:     []inspect.Net{net("ens3", "192.0.2.1%d/24"), net("ens4", "10.1.0.%d/24"), net("ens3", "2001:db8::1%d/64")},
 		Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
@@ -561,9 +561,9 @@ func (w *world) change(h *machine, how string, args []string) {
 	case "returns":
 		h.Error = ""
 	case "lags":
-		h.Release, h.TakesJobs = "1.4.0", false
+		h.Release = "an earlier one"
 	case "upgrades":
-		h.Release, h.TakesJobs = thisRelease, true
+		h.Release = thisRelease
 	default:
 		w.t.Fatalf("a machine cannot do that: %s", how)
 	}

@@ -42,7 +42,7 @@ func debianPair() *Cluster {
 	c.Attributes = map[string]map[string]string{"a": {lampPair: "prepared"}, "b": {lampPair: "prepared"}}
 	for node, address := range map[string]string{"a": "192.0.2.11", "b": "192.0.2.12"} {
 		m := inspect.Machine{
-			Node: node, Release: thisRelease, TakesJobs: true, Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
+			Node: node, Release: thisRelease, Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 			Nets:     []inspect.Net{{Device: "ens3", Address: netip.MustParsePrefix(address + "/24")}, {Device: "ens4", Address: netip.MustParsePrefix("10.1.0.1/24")}},
 			Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30, ReadsAsZeros: true}},
