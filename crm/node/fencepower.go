@@ -27,7 +27,7 @@ func (n *Node) Answers(ctx context.Context, node string) bool {
 func (f *fences) answers(ctx context.Context, node string, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // a no-op that every release knows
+	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // release 1.5.0 lacks /rpc/ping
 }
 
 // refuteOff is called when a device reports a node as off. If the node still answers, it returns true, and records the

@@ -14,9 +14,9 @@ import (
 // its length in one byte. Whoever changes the meaning of a field must raise the version: a node ignores datagrams of a
 // version that it does not know.
 //
-// Fields that were added later cannot be appended, because older releases reject unknown kinds and extra bytes. But
-// those releases ignore a Renewed without names. So each newer field that is set travels in such a Renewed, called an
-// extra, beside its message:
+// In version 2, which this release writes, fields that were added later cannot be appended, because release 1.5.0
+// rejects unknown kinds and extra bytes. So each newer field that is set travels beside its message in a Renewed without
+// names, which is called an extra:
 //
 //	position  extra                                         carries
 //	before    Renewed{Term: 1}                              Beat.Unreached
@@ -26,7 +26,9 @@ import (
 //	after     Renewed{Term: 3, Sent: writable}              Renewed.Writable; with zero, Beat.Stalled, Renew.Stalled
 //
 // Several extras of one message are in the order of this table. For example, Beat{Unreached: true, Stalled: true} is
-// written as three messages: Renewed{Term: 1}, the beat, and Renewed{Term: 3}. An older release sees only the beat.
+// written as three messages: Renewed{Term: 1}, the beat, and Renewed{Term: 3}.
+//
+// Version 3 is the plain form, which has no extras. This release only reads it; see codecplain.go.
 
 const (
 	wireVersion byte = 2
@@ -177,14 +179,18 @@ func (w *writer) flag(set bool) {
 	}
 }
 
-// Decode reads what Encode wrote. An unknown version or kind, a truncated message and extra bytes are errors.
+// Decode reads what Encode wrote, or the plain form. An unknown version or kind, a truncated message and extra bytes
+// are errors.
 func Decode(datagram []byte) ([]Message, error) {
 	if len(datagram) < 2 {
 		return nil, fmt.Errorf("lease message of %d bytes is too short", len(datagram))
 	}
+	if datagram[0] == plainVersion {
+		return decodePlain(datagram[1:])
+	}
 	if datagram[0] != wireVersion {
-		return nil, fmt.Errorf("lease message has version %d, but this node understands only version %d: "+
-			"upgrade the older node", datagram[0], wireVersion)
+		return nil, fmt.Errorf("lease message has version %d, but this node understands only versions %d and %d: "+
+			"upgrade the older node", datagram[0], wireVersion, plainVersion)
 	}
 	r := reader{rest: datagram[1:]}
 	var messages []Message

@@ -3,6 +3,7 @@ package lease
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestCodec(t *testing.T) {
 	if got, err := Decode(Encode(all...)); err != nil || !reflect.DeepEqual(got, all) {
 		t.Errorf("all messages in one: %+v, %v", got, err)
 	}
-	if _, err := Decode([]byte{wireVersion + 1, 'b'}); err == nil || !strings.Contains(err.Error(), "version 3") {
+	if _, err := Decode([]byte{plainVersion + 1, 'b'}); err == nil || !strings.Contains(err.Error(), "version 4") {
 		t.Errorf("a newer version: %v", err)
 	}
 }
@@ -83,9 +84,15 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add(Encode(messages()[4:6]...))
 	f.Add([]byte{wireVersion, 'h', 1, 'a', 0x80, 0x00}) // not the shortest form of a number
+	for _, m := range plainMessages {
+		f.Add(plainDatagram(m.body))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := Decode(b)
-		if err == nil && !bytes.Equal(Encode(m...), b) {
+		if (err == nil) != (len(m) > 0) || slices.Contains(m, nil) {
+			t.Errorf("%x decodes to %+v, %v", b, m, err)
+		}
+		if err == nil && b[0] == wireVersion && !bytes.Equal(Encode(m...), b) {
 			t.Errorf("%x decodes to %+v, which encodes to %x", b, m, Encode(m...))
 		}
 	})

@@ -72,8 +72,8 @@ type Grant struct {
 	// Interim means that the beat's record is not committed yet, so the node must not relax its behaviour. If the
 	// sender is no DC, it means that the grant cannot revive a lease that has ended.
 	Interim bool
-	// KnowsRideOut means that the sender has read Record.RideOut. Only older releases check that: without it, they drop
-	// their ride-out.
+	// KnowsRideOut means that the sender has read Record.RideOut. No release that may be a peer acts on it, and the
+	// plain form lacks it.
 	KnowsRideOut bool
 }
 

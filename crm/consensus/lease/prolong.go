@@ -26,7 +26,7 @@ func Prolong(b Beat, t Timing) Grant {
 		Seq:          b.Seq,
 		Length:       t.NodeLease,
 		Interim:      true,
-		KnowsRideOut: true, // tells older releases that the sender supports a grace period after the lease
+		KnowsRideOut: true,
 	}
 }
 

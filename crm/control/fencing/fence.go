@@ -21,8 +21,12 @@ type Call struct {
 	// Target is the node, Port the device's name for it; empty for list and monitor.
 	Target, Port string
 	Timeout      time.Duration
-	// Reason is why the fencing was requested. It is sent separately, because release 1.4.0 refuses unknown JSON fields.
-	Reason string `json:"-"`
+	// Reason is why the fencing was requested.
+	Reason string `json:",omitempty"`
+	// PlainPurpose and PlainBoot are set only by the next release (crm/service/previous/DESIGN.md). Use [Call.Purpose]
+	// and [Call.Boot], which read both forms.
+	PlainPurpose Purpose `json:"Purpose,omitempty"`
+	PlainBoot    uint64  `json:"Boot,omitempty"`
 
 	partOf string   // the action whose timeout applies, if that is not Action
 	turn   PairTurn // see [Request.Turn]

@@ -1,6 +1,9 @@
 package fencing
 
-import "maps"
+import (
+	"cmp"
+	"maps"
+)
 
 // Purpose is the reason for a [Call], which the node that runs the device needs to know.
 type Purpose string
@@ -15,19 +18,21 @@ const (
 	AskedCheck   Purpose = "asked-check"   // a standby check that a user has asked for
 )
 
-// paramPurpose carries the purpose as a device parameter, because release 1.4.0 refuses unknown JSON fields.
+// paramPurpose carries the purpose as a device parameter, which is where release 1.5.0 reads it.
 const paramPurpose = "pcmk_purpose"
 
 // For returns the call with a purpose.
 func (c Call) For(p Purpose) Call {
 	if p != c.Purpose() {
-		c.Device = c.Device.with(paramPurpose, string(p))
+		c.Device, c.PlainPurpose = c.Device.with(paramPurpose, string(p)), Automatic
 	}
 	return c
 }
 
 // Purpose returns what [Call.For] has set.
-func (c Call) Purpose() Purpose { return Purpose(c.Device.Params[paramPurpose]) }
+func (c Call) Purpose() Purpose {
+	return cmp.Or(Purpose(c.Device.Params[paramPurpose]), c.PlainPurpose)
+}
 
 // with returns a copy of the device in which one parameter is set.
 func (d Device) with(name, value string) Device {

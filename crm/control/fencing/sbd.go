@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -13,7 +14,7 @@ import (
 
 func (d Device) isSBD() bool { return d.Agent == resources.FenceSBD }
 
-// paramBoot carries the boot number as a device parameter, because release 1.4.0 refuses unknown JSON fields.
+// paramBoot carries the boot number as a device parameter, which is where release 1.5.0 reads it.
 const paramBoot = "pcmk_target_boot"
 
 // WithBoot adds the number of the target's current boot to a call of sbd. The agent then counts only the disks that the target
@@ -29,7 +30,7 @@ func (c Call) WithBoot(bootOf func(node string) uint64) Call {
 // Boot returns what [Call.WithBoot] has set, or 0.
 func (c Call) Boot() uint64 {
 	boot, _ := strconv.ParseUint(c.Device.Params[paramBoot], 10, 64)
-	return boot
+	return cmp.Or(boot, c.PlainBoot)
 }
 
 // SBDDisks returns the parameter devices, as a node sees it, of each sbd resource that may fence that node.

@@ -112,11 +112,34 @@ func TestLevelsAreEffectiveToo(t *testing.T) {
 	}
 }
 
-// Older releases refuse a request with a field that they do not know.
+// Other releases read these names.
 func TestACallKeepsItsFields(t *testing.T) {
 	const want = `{"Device":{"ID":"d","Agent":"","Params":null,"Banned":null},"Action":"","Target":"","Port":"","Timeout":0}`
 	if got, err := json.Marshal(Call{Device: Device{ID: "d", Nodes: []string{"n1"}}}); string(got) != want {
 		t.Errorf("%s, %v; want %s", got, err, want)
+	}
+}
+
+func TestCallIsReadInBothForms(t *testing.T) {
+	for _, text := range []string{
+		`{"Device": {"Params": {"pcmk_purpose": "requested", "pcmk_target_boot": "7"}}}`,
+		`{"Purpose": "requested", "Boot": 7}`,
+	} {
+		var c Call
+		if err := json.Unmarshal([]byte(text), &c); err != nil || c.Purpose() != Requested || c.Boot() != 7 {
+			t.Errorf("%s has the purpose %q and the boot %d: %v", text, c.Purpose(), c.Boot(), err)
+		}
+		if got := c.For(Automatic).Purpose(); got != Automatic {
+			t.Errorf("%s keeps the purpose %q", text, got)
+		}
+	}
+}
+
+// Release 1.5.0 reads the purpose and the boot only among the device's parameters.
+func TestCallIsWrittenInTheOldForm(t *testing.T) {
+	c := Call{Device: Device{Agent: resources.FenceSBD}, Target: "n1"}.For(Requested).WithBoot(func(string) uint64 { return 7 })
+	if params := c.Device.Params; params["pcmk_purpose"] != "requested" || params["pcmk_target_boot"] != "7" {
+		t.Errorf("the parameters are %v", params)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 func FuzzDecode(f *testing.F) {
 	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Echo: Stamp{4, 5}, EchoDelay: time.Second}.Encode())
 	f.Add([]byte("P"))
+	f.Add([]byte(plainHeartbeat))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := Decode(b)
 		if err != nil {
@@ -43,6 +44,40 @@ func TestHeartbeatOnTheWire(t *testing.T) {
 	}
 	if _, err := lease.Decode([]byte(want)); err == nil {
 		t.Error("crm/consensus/lease reads a pulse")
+	}
+}
+
+// zeros fills a small number up to eight bytes.
+const zeros = "\x00\x00\x00\x00\x00\x00\x00"
+
+// plainHeartbeat is what the next release may write.
+const plainHeartbeat = "p" + zeros + "\x01" + zeros + "\x02" + "\x0d" + // Stamp, State
+	"\x00\x00\x00\x03\x00\x00\x00\x04\x01\x00" + zeros + "\x0c" + // Rank
+	"\x00\x01\x00\x01\x00" + // from RunsServices to RidingOut
+	zeros + "\x09" + zeros + "\x0a" + zeros + "\x0b\x01" + // History
+	"\x02" + "\x02\x01" + // Stops, Assessments
+	zeros + "\x06" + zeros + "\x07" + zeros + "\x08" // Echo, EchoDelay
+
+func TestPlainHeartbeatIsRead(t *testing.T) {
+	want := Heartbeat{
+		Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, DiskHangs: true,
+		History: History{9, 10, 11, true}, Stops: StopFailed, Assessments: Assessments{Reachable, true}, Echo: Stamp{6, 7}, EchoDelay: 8,
+	}
+	for _, datagram := range []string{plainHeartbeat, plainHeartbeat + "later fields", string(want.Encode())} {
+		if got, err := Decode([]byte(datagram)); got != want || err != nil {
+			t.Errorf("%q is read as %+v, %v", datagram, got, err)
+		}
+	}
+	withHighByte := func(at int) string { return plainHeartbeat[:at] + "\xff" + plainHeartbeat[at+1:] }
+	for what, datagram := range map[string]string{
+		"a truncated heartbeat": plainHeartbeat[:len(plainHeartbeat)-1],
+		"an unknown state":      withHighByte(17),
+		"a negative ride-out":   withHighByte(28),
+		"a negative delay":      withHighByte(len(plainHeartbeat) - 8),
+	} {
+		if got, err := Decode([]byte(datagram)); err == nil {
+			t.Errorf("%s is read as %+v", what, got)
+		}
 	}
 }
 

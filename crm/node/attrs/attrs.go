@@ -25,8 +25,8 @@ type Update struct {
 	Dampen     *time.Duration // the new delay for writes; nil keeps the old one
 	DampenOnly bool           // change only the delay, and ignore Value
 	Private    bool           // never write the attribute into the CIB
-	// User is who asked for the update; "" is the daemon. It is not in the JSON, because release 1.4.0 refuses unknown fields.
-	User string `json:"-"`
+	// User is who asked for the update; "" is the daemon.
+	User string `json:",omitempty"`
 }
 
 // Change is what is to be committed: Value nil deletes.

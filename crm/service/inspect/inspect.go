@@ -55,6 +55,8 @@ type Questions struct {
 
 	Trials []Trial         `json:"trials,omitempty"`
 	Writes *WritesQuestion `json:"writes,omitempty"`
+	// PHP asks for [Machine.PHP]. This release only reads it, and asks by naming [PHPProgram] in Files.
+	PHP bool `json:"php,omitempty"`
 }
 
 // Machine is the result of inspecting one machine. What was asked for but does not exist is missing from the maps.
@@ -63,7 +65,7 @@ type Machine struct {
 	Error string `json:"error,omitempty"` // why the machine could not be inspected
 	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
 
-	// TakesJobs is true if the daemon starts jobs for crm template on another machine. Releases up to 1.4.0 do not.
+	// TakesJobs is always true. Only release 1.5.0 reads it, and starts no job on a machine that lacks it.
 	TakesJobs  bool `json:"takes_jobs,omitempty"`
 	HasJob     bool `json:"has_job,omitempty"`     // such a job is running
 	HasCommand bool `json:"has_command,omitempty"` // crm template runs here, and holds the [CommandLock]
@@ -190,7 +192,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Trials = runTrials(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
 	m.Firewall = ActiveFirewall(ctx)
-	if slices.Contains(q.Files, PHPProgram) { // the request for PHP is implied by Files, because release 1.4.0 refuses new fields
+	if q.asksForPHP() {
 		m.PHP = phps(ctx)
 	}
 

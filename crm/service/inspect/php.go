@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path"
+	"slices"
 	"strings"
 
 	"systole/resources/servers"
@@ -29,6 +30,9 @@ type PHPs struct {
 
 // PHPProgram is the interpreter for the command line. A machine reports its [PHPs] if it is asked for that file.
 const PHPProgram = "/usr/bin/php"
+
+// asksForPHP reads both forms of the question; see crm/service/previous/DESIGN.md.
+func (q Questions) asksForPHP() bool { return q.PHP || slices.Contains(q.Files, PHPProgram) }
 
 func phps(ctx context.Context) (all PHPs) {
 	all.CLI = askPHP(ctx, PHPProgram)

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"encoding/json"
 	"os"
 	"path"
 	"testing"
@@ -16,6 +17,15 @@ func TestPHPInfo(t *testing.T) {
 	want := PHP{Socket: "/var/lib/mysql/mysql.sock", File: "/etc/php.ini", Dir: "/etc/php.d"}
 	if got := parsePHPInfo(phpInfo); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestQuestionForPHPIsReadInBothForms(t *testing.T) {
+	for text, want := range map[string]bool{`{"files": ["/usr/bin/php"]}`: true, `{"php": true}`: true, `{"files": ["/etc"]}`: false} {
+		var q Questions
+		if err := json.Unmarshal([]byte(text), &q); err != nil || q.asksForPHP() != want {
+			t.Errorf("%s asks for PHP: %v, %v", text, q.asksForPHP(), err)
+		}
 	}
 }
 

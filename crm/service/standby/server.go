@@ -60,13 +60,21 @@ func withDeadline(ctx context.Context, path string) string {
 	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - replyMargin).Milliseconds())
 }
 
-// obeyingDeadline limits the context of a request to the deadline that [withDeadline] has put into its query.
-func obeyingDeadline(next http.Handler) http.Handler {
+// checkRequest asks for a round of checks.
+type checkRequest struct {
+	// Within replaces the query of [withDeadline]. This release only reads it; see crm/service/previous/DESIGN.md.
+	Within time.Duration
+}
+
+// obeyingDeadline answers a checkRequest with check, whose context ends at the request's deadline.
+func obeyingDeadline[Out any](check func(context.Context, struct{}) (Out, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // 0 if it is missing
-		ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(within, roundTimeout-replyMargin))
-		defer cancel()
-		next.ServeHTTP(w, r.WithContext(ctx))
+		inQuery, _ := time.ParseDuration(r.URL.Query().Get("within")) // 0 if it is missing
+		rpc.Endpoint(api.MaxBody, func(ctx context.Context, req checkRequest) (Out, error) {
+			ctx, cancel := context.WithTimeout(ctx, cmp.Or(req.Within, inQuery, roundTimeout-replyMargin))
+			defer cancel()
+			return check(ctx, struct{}{})
+		}).ServeHTTP(w, r)
 	})
 }
 
@@ -118,7 +126,7 @@ func Unchecked(reports []Report) []readiness.Finding {
 
 // Mount adds the routes that other nodes ask.
 func (c *Checker) Mount(mux *rpc.Mux) {
-	mux.Handle(checkPath, obeyingDeadline(rpc.Endpoint(api.MaxBody, c.checkNow)))
+	mux.Handle(checkPath, obeyingDeadline(c.checkNow))
 	controlRoute.Mount(mux, c.validateForPeer)
 	needsRoute.Mount(mux, c.needs)
 	moveRoute.Mount(mux, c.localBlockers)
@@ -140,7 +148,7 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 // AdminHandler serves the requests of [Cluster].
 func (c *Checker) AdminHandler() http.Handler {
 	everywhere := func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil }
-	return obeyingDeadline(rpc.Endpoint(api.MaxBody, everywhere))
+	return obeyingDeadline(everywhere)
 }
 
 // checkNow runs all checks of this node. A check that is still running when ctx ends is reported with its previous result. But it
