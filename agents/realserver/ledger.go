@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/google/renameio/v2"
-	"golang.org/x/sys/unix"
 )
 
 // ledger records what the realserver resources of this node have changed in its kernel: which resources run, and the
@@ -101,7 +101,7 @@ func (l *ledger) leave(user string, current map[string]string) (write map[string
 // file at the same time.
 type lockedLedger struct {
 	path string
-	lock *os.File
+	lock *flock.Flock
 	ledger
 }
 
@@ -148,33 +148,22 @@ func lockLedger(ctx context.Context, dir string) (*lockedLedger, error) {
 // lockEvery is the time between two attempts to get the lock. Others hold it for a few milliseconds.
 const lockEvery = 10 * time.Millisecond
 
-// lockFile creates the file if necessary, and locks it. The lock ends when the file is closed.
-func lockFile(ctx context.Context, path string) (*os.File, error) {
+// lockFile creates the file if necessary, and locks it. The lock ends when the result is closed.
+func lockFile(ctx context.Context, path string) (*flock.Flock, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	lock := flock.New(path)
+	isLocked, err := lock.TryLock() // also if ctx has ended, because an operation that is out of time may still clean up
+	if !isLocked && err == nil {
+		if _, err = lock.TryLockContext(ctx, lockEvery); err != nil && ctx.Err() != nil {
+			err = fmt.Errorf("another process holds it: %w", context.Cause(ctx))
+		}
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot lock %s: %w", path, err)
 	}
-	ticker := time.NewTicker(lockEvery)
-	defer ticker.Stop()
-	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return f, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			f.Close()
-			return nil, fmt.Errorf("cannot lock %s: %w", path, err)
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			f.Close()
-			return nil, fmt.Errorf("cannot lock %s: another process holds it: %w", path, context.Cause(ctx))
-		}
-	}
+	return lock, nil
 }
 
 func (b *lockedLedger) save() error {

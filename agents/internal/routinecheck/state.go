@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/hangcheck"
@@ -151,13 +152,7 @@ func (s Server) lock() (unlock func(), free bool) {
 	if s.Dir == "" {
 		return func() {}, true
 	}
-	f, err := os.OpenFile(s.file(), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return func() {}, true
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	return func() {
-		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a child that is being started may have the descriptor too
-		f.Close()
-	}, !errors.Is(err, unix.EWOULDBLOCK)
+	lock := flock.New(s.file())
+	isLocked, err := lock.TryLock()
+	return func() { _ = lock.Unlock() }, isLocked || err != nil // a file that cannot be locked must not prevent reviews
 }

@@ -11,6 +11,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
+	"systole/crm/consensus/wake"
 	"systole/crm/service/cluster"
 )
 
@@ -91,22 +92,11 @@ const exitTimeout = 3 * time.Second
 
 // awaitDaemonExit waits up to exitTimeout, and reports whether no daemon runs here.
 func awaitDaemonExit(ctx context.Context, c *shell.Call) bool {
-	return eventually(ctx, exitTimeout, func() bool {
+	return wake.Within(ctx, exitTimeout, daemonPoll, func() bool {
 		_, runs := daemonCluster(ctx, c)
 		return !runs
 	})
 }
 
-// eventually polls condition until it is true. It returns false if the timeout expires first.
-func eventually(ctx context.Context, timeout time.Duration, condition func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for !condition() {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
-	return true
-}
+// daemonPoll is the pause between two questions to a daemon that is starting or stopping.
+const daemonPoll = 200 * time.Millisecond

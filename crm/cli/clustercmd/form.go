@@ -17,6 +17,7 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 	"systole/crm/service/cluster"
 )
 
@@ -84,7 +85,7 @@ func awaitPair(ctx context.Context, c *shell.Call, peer netip.AddrPort, within t
 		}
 		return err == nil && len(st.Members) > 1
 	}
-	if !eventually(ctx, within, joined) {
+	if !wake.Within(ctx, within, daemonPoll, joined) {
 		return exit.Errorf(exit.Timeout, "this node is running, but %s has not finished joining; see the command's output on that machine", peer.Addr())
 	}
 	return nil

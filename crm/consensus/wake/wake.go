@@ -54,6 +54,13 @@ func Until(ctx context.Context, pause time.Duration, done func() bool) bool {
 	return true
 }
 
+// Within is an [Until] that also returns false when the timeout has expired.
+func Within(ctx context.Context, timeout, pause time.Duration, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return Until(ctx, pause, done)
+}
+
 // Nudge does a non-blocking send on a channel with a buffer of one. If a signal is waiting already, it does nothing.
 func Nudge(c chan<- struct{}) {
 	select {

@@ -114,14 +114,12 @@ func (a *applyRun) reload(ctx context.Context, node string) error {
 const effectTimeout = 2 * time.Minute
 
 // eventually tries until there is no error, and otherwise returns the last one.
-func eventually(ctx context.Context, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, effectTimeout)
-	defer cancel()
-	for {
-		if err := try(); err == nil || !wake.Sleep(ctx, time.Second) {
-			return err
-		}
-	}
+func eventually(ctx context.Context, try func() error) (err error) {
+	wake.Within(ctx, effectTimeout, time.Second, func() bool {
+		err = try()
+		return err == nil
+	})
+	return err
 }
 
 func (a *applyRun) storePasswords(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -8,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/gofrs/flock"
 )
 
 // This file has the locks by which an inspection sees what "crm template" is doing on a machine. The command holds
@@ -32,24 +33,11 @@ func (l Lock) Hold(ctx context.Context, dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, string(l)), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
+	lock := flock.New(filepath.Join(dir, string(l)))
+	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return f, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errors.Join(err, f.Close())
-		}
-		select {
-		case <-ctx.Done():
-			return nil, errors.Join(context.Cause(ctx), f.Close())
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	return lock, nil
 }
 
 // IsHeld reports whether a process holds the lock in dir.
@@ -59,15 +47,14 @@ func (l Lock) IsHeld(dir string) bool { return !l.whileShared(dir, func() {}) }
 // meanwhile.
 func (l Lock) whileShared(dir string, collect func()) bool {
 	path := filepath.Join(dir, string(l))
-	f, err := os.Open(path)
+	lock := flock.New(path, flock.SetFlag(os.O_RDONLY)) // an inspection creates no file
+	isFree, err := lock.TryRLock()
+	defer lock.Close()
+	collect()
 	if err != nil { // usually the lock file does not exist, because nobody has held it yet
-		collect()
 		_, statErr := os.Stat(path)
 		created := errors.Is(err, os.ErrNotExist) && statErr == nil // the first holder has begun meanwhile
 		return !created
 	}
-	defer f.Close()
-	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
-	collect()
-	return !errors.Is(err, unix.EWOULDBLOCK)
+	return isFree
 }

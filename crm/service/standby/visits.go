@@ -2,12 +2,12 @@ package standby
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"systole/agents/support/client"
 	"systole/crm/readiness"
@@ -115,23 +115,12 @@ func (h *localAddress) recheckVisits() []*visit {
 
 // send sends some requests, and stores their results. It returns an error if one could not be sent.
 func (h *localAddress) send(ctx context.Context, visits []*visit) error {
-	errs := make([]error, len(visits))
-	inParallel(len(visits), func(i int) {
-		v, node := visits[i], h.Node
-		if v.viaProber {
-			node = h.Prober
-		}
-		got, err := h.tryFrom(ctx, node, tryRequest{Resource: h.Resource, Requests: []client.Request{v.Request}, Own: v.own})
-		if errs[i] = err; err != nil || got.Results == nil {
-			return
-		}
-		v.Result, v.asked = got.Results[0], time.Now()
-		if v.Fault == "" {
-			v.failingSince = time.Time{}
-		} else if v.failingSince.IsZero() {
-			v.failingSince = v.asked
-		}
-	})
+	var sending errgroup.Group
+	sending.SetLimit(parallelVisits)
+	for _, v := range visits {
+		sending.Go(func() error { return h.sendOne(ctx, v) })
+	}
+	err := sending.Wait()
 	h.remember(func(past *addressHistory) {
 		for _, v := range visits {
 			if !v.asked.IsZero() && worksNow(v.Request, v.Result) {
@@ -142,7 +131,25 @@ func (h *localAddress) send(ctx context.Context, visits []*visit) error {
 			}
 		}
 	})
-	return errors.Join(errs...)
+	return err
+}
+
+func (h *localAddress) sendOne(ctx context.Context, v *visit) error {
+	node := h.Node
+	if v.viaProber {
+		node = h.Prober
+	}
+	got, err := h.tryFrom(ctx, node, tryRequest{Resource: h.Resource, Requests: []client.Request{v.Request}, Own: v.own})
+	if err != nil || got.Results == nil {
+		return err
+	}
+	v.Result, v.asked = got.Results[0], time.Now()
+	if v.Fault == "" {
+		v.failingSince = time.Time{}
+	} else if v.failingSince.IsZero() {
+		v.failingSince = v.asked
+	}
+	return nil
 }
 
 // worksNow reports whether a result is worth remembering. A certificate that clients reject is not.
@@ -152,19 +159,6 @@ func worksNow(r client.Request, result client.Result) bool {
 	}
 	hasNamedCertificate := result.Certificate != nil && r.Name != ""
 	return !hasNamedCertificate || validityOf(r, result.Certificate, netip.Addr{}).IsValidAt(time.Now())
-}
-
-func inParallel(count int, do func(i int)) {
-	var running sync.WaitGroup
-	slots := make(chan struct{}, parallelVisits)
-	for i := range count {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			do(i)
-		})
-	}
-	running.Wait()
 }
 
 // withVisits returns the last observations of the ports, with the last results of their requests.
@@ -290,6 +284,14 @@ func (c *Checker) try(ctx context.Context, req tryRequest) (got tryResponse, _ e
 		return got, nil
 	}
 	got.Results = make([]client.Result, len(req.Requests))
-	inParallel(len(req.Requests), func(i int) { got.Results[i] = req.Requests[i].Try(ctx, to) })
-	return got, ctx.Err()
+	var trying errgroup.Group
+	trying.SetLimit(parallelVisits)
+	for i, request := range req.Requests {
+		trying.Go(func() error {
+			got.Results[i] = request.Try(ctx, to)
+			return ctx.Err()
+		})
+	}
+	err = trying.Wait()
+	return got, err
 }

@@ -18,11 +18,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 
 	"systole/agents/website"
 	"systole/crm/api/exit"
-	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/setup/template/lamp"
 )
@@ -100,23 +100,16 @@ func (s Site) Lock(ctx context.Context) (unlock func() error, err error) {
 	if !exists(s.path(databaseDir)) || !exists(s.Socket) { // a machine may mount the files without running the database
 		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site's database; %w", ErrNotActive)
 	}
-	dir, err := os.Open(s.Dir)
-	if err != nil {
-		return nil, err
-	}
-	lock := func() bool {
-		err = unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		return err != unix.EWOULDBLOCK
-	}
-	if !lock() {
+	lock := flock.New(s.Dir, flock.SetFlag(os.O_RDONLY)) // a directory can be opened only for reading
+	isLocked, err := lock.TryLock()
+	if !isLocked && err == nil {
 		s.Notify("Waiting for the daily backup, or for another crm site command.")
-		wake.Until(ctx, 500*time.Millisecond, lock)
+		_, err = lock.TryLockContext(ctx, 500*time.Millisecond)
 	}
 	if err != nil {
-		dir.Close()
 		return nil, exit.Errorf(exit.Unavailable, "the site cannot be locked: %w", cmp.Or(context.Cause(ctx), err))
 	}
-	return dir.Close, nil
+	return lock.Unlock, nil
 }
 
 // uninterruptible returns a context for steps that must not be left half done. Cancelling ctx only prints a notice.
