@@ -36,6 +36,7 @@ func TestOwnerLosesBothMachines(t *testing.T) {
 	diary := editor.NewDiary(editor.New("http://"+address.String(), editor.Account{User: "admin", Password: m.adminPassword()}, m.Lab.Long(time.Minute)))
 	m.must(diary.Login(t.Context()))
 	m.amongVisitors(diary, "the upgrade", func() {
+		m.reloadOnto(releases.LastRelease, standby, active)
 		for _, n := range []*lab.Node{standby, active} {
 			m.run(n, "dpkg -i systole_*.deb")
 			m.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled")

@@ -48,7 +48,8 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	first, err := author.Post(t.Context(), "The first year", "Written on the pair", 0)
 	m.must(err)
 
-	m.reloadOntoOldestRelease(pair...)
+	m.reloadOnto(releases.Release140, pair...)
+	m.reloadOnto(releases.LastRelease, pair...)
 	for _, n := range pair {
 		m.run(n, "dpkg -i systole_*.deb")
 	}

@@ -31,7 +31,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 
 	s.must(c.ShareProcessor(standby)) // with half a processor, a daemon that has just reloaded misses its lease
 	upgrade := s.suffer(fault{harm: func() {
-		s.reloadOntoOldestRelease(c, standby, active)
+		s.reloadOnto(releases.Release140, c, standby, active)
+		s.reloadOnto(releases.LastRelease, c, standby, active)
 		for _, n := range []*lab.Node{c, standby, active} {
 			s.run(n, "dpkg -i systole_*.deb")
 			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled")

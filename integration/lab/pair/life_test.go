@@ -105,8 +105,8 @@ func renamed(commands []labcluster.Typed, names map[string]string) []labcluster.
 	return commands
 }
 
-// TestSitesOfTheLastReleaseAreTakenIn upgrades clusters of 1.4.0 among visitors. Their values must reach the cluster
-// without a command, and neither that nor the first --apply may restart anything.
+// TestSitesOfTheLastReleaseAreTakenIn upgrades clusters of 1.4.0 among visitors, by way of the release after it. Their values
+// must reach the cluster without a command, and neither that nor the first --apply may restart anything.
 func TestSitesOfTheLastReleaseAreTakenIn(t *testing.T) {
 	t.Run("pair", func(t *testing.T) {
 		m := shopMachines(t, "apache2")
@@ -115,7 +115,7 @@ func TestSitesOfTheLastReleaseAreTakenIn(t *testing.T) {
 			m.must(err)
 			n.Disks = append(n.Disks, disk)
 		}
-		m.bootLastRelease(`mkdir /srv/notes; for unit in notes idle; do
+		m.bootRelease140(`mkdir /srv/notes; for unit in notes idle; do
 			printf '[Service]\nExecStart=/bin/sleep infinity\n' >/etc/systemd/system/$unit.service; done`)
 		s := m.openShop("storage=/dev/ubdb")
 		for _, n := range m.Nodes {
@@ -127,7 +127,7 @@ func TestSitesOfTheLastReleaseAreTakenIn(t *testing.T) {
 	t.Run("farm", func(t *testing.T) {
 		m := shopMachines(t, "apache2")
 		c := m.add("c", "apache2")
-		m.bootLastRelease("true")
+		m.bootRelease140("true")
 		m.protectFarm(nil)
 		s := m.openShop("nodes=a,b webs=a,b,c", c)
 		s.php = s.Nodes
@@ -135,7 +135,7 @@ func TestSitesOfTheLastReleaseAreTakenIn(t *testing.T) {
 	})
 }
 
-func (m *machines) bootLastRelease(more string) {
+func (m *machines) bootRelease140(more string) {
 	old, err := releases.Released(releases.Release140)
 	m.must(err)
 	m.boot("cp /outside" + old + "/* /usr/sbin/; cp /usr/sbin/crm /usr/sbin/systole-tools; " + freshMachine + "\n" + more)
@@ -146,6 +146,9 @@ func (s *shopSite) takeIn(templates ...string) {
 	s.whole()
 	began := time.Now()
 	v := s.suffer(fault{harm: func() {
+		for _, n := range slices.Backward(s.Nodes) {
+			s.reloadOnto(releases.LastRelease, n)
+		}
 		for _, n := range slices.Backward(s.Nodes) {
 			s.run(n, "dpkg -i systole_*.deb")
 			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled; crm_resource --wait")

@@ -92,7 +92,8 @@ func TestOwnerOfAnOldSite(t *testing.T) {
 	m.healthyOn(m.a)
 	m.withoutOutage("the upgrade", func() {
 		m.refused(m.a, "dpkg -i systole_*.deb", "this node runs Systole 1.0.0, which is too old")
-		m.reloadOntoOldestRelease(m.Nodes...)
+		m.reloadOnto(releases.Release140, m.Nodes...)
+		m.reloadOnto(releases.LastRelease, m.Nodes...)
 		for _, n := range m.Nodes {
 			m.run(n, "sed -i s/64m/200m/ /etc/nginx/conf.d/systole-site.conf; dpkg -i systole_*.deb")
 		}

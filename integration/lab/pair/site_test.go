@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 		_, _ = releases.Released(secondRelease)
 		_, _ = releases.Released(releases.Release120)
 		_, _ = releases.Released(releases.Release140)
+		_, _ = releases.Released(releases.LastRelease)
 	}
 	lab.MainWithNftables(m)
 }
@@ -167,11 +168,12 @@ func (m *machines) apply(commands []labcluster.Typed, answers string) {
 	}
 }
 
-// reloadOntoOldestRelease takes machines from an earlier release to the oldest one from which the package can be installed.
-func (m *machines) reloadOntoOldestRelease(nodes ...*lab.Node) {
-	oldest, err := releases.Released(releases.OldestRelease)
+// reloadOnto takes machines to an earlier release, one after the other. Release 1.4.0 follows any release before it, but
+// each later one follows only its predecessor.
+func (m *machines) reloadOnto(release string, nodes ...*lab.Node) {
+	programs, err := releases.Released(release)
 	m.must(err)
 	for _, n := range nodes {
-		m.run(n, "install -t /usr/sbin /outside"+oldest+"/*; systemctl reload systoled")
+		m.run(n, "install -t /usr/sbin /outside"+programs+"/*; systemctl reload systoled")
 	}
 }

@@ -88,6 +88,7 @@ func TestOldCopyIsSetAside(t *testing.T) {
 
 	t.Log("the update stops nothing")
 	running := run(t, a, invocations)
+	s.reloadOnto(t, releases.LastRelease)
 	for _, m := range []*machine{b, a} {
 		run(t, m, "dpkg -i /root/build/*.deb")
 		until(t, m, "cmp /proc/$(systemctl show -P MainPID systoled)/exe /usr/sbin/systoled; crm status | grep 'Pair: together'; crm_resource --wait")

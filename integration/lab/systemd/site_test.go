@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 		// They must be built outside the lab. The test that needs one reports a failure.
 		_, _ = releases.Released(releases.Release120)
 		_, _ = releases.Released(releases.Release140)
+		_, _ = releases.Released(releases.LastRelease)
 	}
 	for _, commit := range strings.Fields(os.Getenv(saveVariable)) {
 		_, _ = releases.Released(commit)

@@ -26,7 +26,9 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
-	_, _ = nscluster.Released(nscluster.LastRelease) // it must be built outside the lab; the test that needs it reports a failure
+	// They must be built outside the lab. The test that needs one reports a failure.
+	_, _ = nscluster.Released(nscluster.Release140)
+	_, _ = nscluster.Released(nscluster.LastRelease)
 	nscluster.Main(m)
 }
 
@@ -153,10 +155,7 @@ func (s *site) peakMemory(n *netlab.Node) int {
 // Each release is once the primary of the other, and the upgrade restarts no server.
 func TestRollingUpgrade(t *testing.T) {
 	needs(t)
-	released, err := nscluster.Released(nscluster.LastRelease)
-	if err != nil {
-		t.Fatal(err)
-	}
+	released := lastRelease(t)
 	s := begin(t, released)
 	s.must(s.Configure(t.Context(), fmt.Sprintf(server, mariadbd)+"location cli-prefer-dbs dbs role=Promoted inf: a\n"))
 	s.protected(s.b)

@@ -12,17 +12,20 @@ import (
 	"systole/integration/namespaces/nscluster"
 )
 
-// Release 1.4.0 replicates in plain text. These tests upgrade it under load, and record the network between its nodes.
+// Release 1.4.0 replicates in plain text. These tests upgrade it under load, by way of the last release, and record the
+// network between its nodes.
 
 // MySQL has a certificate already, so the upgrade of the replica's node is enough.
 func TestUpgradeEncryptsMySQL(t *testing.T) {
 	needs(t)
 	s, stop := beginInPlainText(t, needsMySQL(t))
 	defer stop()
-	s.upgrade(s.b)
+	s.upgrade(s.b, lastRelease(t))
 	s.await("the replication is encrypted", func() bool { return !s.rowIsReadable(s.a, s.b) })
+	s.upgrade(s.a, lastRelease(t))
+	s.upgrade(s.b, nscluster.Bin())
 	s.switchTo(s.b) // the old release follows the new one
-	s.upgrade(s.a)
+	s.upgrade(s.a, nscluster.Bin())
 	s.await("the replication is encrypted again", func() bool { return !s.rowIsReadable(s.b, s.a) })
 	stop()
 	s.agree("shop.t")
@@ -34,16 +37,18 @@ func TestUpgradeEncryptsMariaDB(t *testing.T) {
 	s, stop := beginInPlainText(t, mariadbd)
 	defer stop()
 	const warning = "replication is not encrypted"
-	s.upgrade(s.b)
+	s.upgrade(s.b, lastRelease(t)) // that restarts no server, so both stay without a certificate
+	s.upgrade(s.a, lastRelease(t))
+	s.upgrade(s.b, nscluster.Bin())
 	s.costs("a restart of the replica", replicaAim, func() {
 		s.crm("-w node standby b")
 		s.crm("-w node online b")
 		s.protected(s.b)
 	})
 	s.switchTo(s.b) // the old release follows the new one
-	s.Log("a row that 1.4.0 replicates is readable:", s.rowIsReadable(s.b, s.a))
+	s.Log("a row that the last release replicates is readable:", s.rowIsReadable(s.b, s.a))
 	s.switchTo(s.a)
-	s.upgrade(s.a)
+	s.upgrade(s.a, nscluster.Bin())
 	if s.sql(s.a, "SELECT @@have_ssl") != "YES" {
 		s.await("health warns", func() bool { return s.says("health", warning) })
 	}
@@ -77,11 +82,19 @@ func beginInPlainText(t *testing.T, binary string) (s *site, stop func()) {
 	return s, s.write()
 }
 
-// upgrade takes a node to this release, and waits until its monitors have run and the replica can take over.
-func (s *site) upgrade(n *netlab.Node) {
+func lastRelease(t *testing.T) (bin string) {
+	bin, err := nscluster.Released(nscluster.LastRelease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bin
+}
+
+// upgrade takes a node to the programs in bin, and waits until its monitors have run and the replica can take over.
+func (s *site) upgrade(n *netlab.Node, bin string) {
 	s.Helper()
 	s.costs("the upgrade of "+n.Name, time.Second, func() {
-		s.must(s.Upgrade(s.Context(), n, nscluster.Bin()), s.AwaitOnline(s.Context()))
+		s.must(s.Upgrade(s.Context(), n, bin), s.AwaitOnline(s.Context()))
 		time.Sleep(8 * time.Second) // longer than the interval of each monitor
 		s.await("the replica can take over", func() bool { return s.says("configure show", `state=in"`) && !s.says("health", "degraded") })
 	})
