@@ -1,14 +1,18 @@
 package forming
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/api/exit"
+	"systole/crm/api/problem"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/nscluster"
 	"systole/integration/waittest"
@@ -16,23 +20,27 @@ import (
 
 // This file tests how a release that is too old is refused, and both ways that the refusal names.
 
-const tooOld = "runs Systole 1.3.0, which is too old"
+// tooOld follows the name of the node that a refusal is about.
+const tooOld = "runs Systole 1.4.0"
 
-// Neither the old node nor its peer can be reloaded onto this release until both run the oldest one that it accepts. Nothing stops.
-func TestUpgradeByWayOfTheOldestRelease(t *testing.T) {
-	oldest := released(t, nscluster.OldestRelease)
+// Neither the old node nor its peer can be reloaded onto this release until both run the last one. Nothing stops.
+func TestUpgradeByWayOfTheLastRelease(t *testing.T) {
+	last := released(t, nscluster.LastRelease)
+	if nscluster.RanApart(t) {
+		return
+	}
 	l := begin(t, nscluster.Options{Bin: released(t, nscluster.TooOld), Nodes: 2, DetectWithin: unhurried})
 	active, idle := l.servePair(takesAddresses)
 	l.bothTogether()
 	since := time.Now()
 
-	l.refusesUpgrade(active, nscluster.Bin(), active.Name+" "+tooOld)
+	l.refusesUpgrade(active, exit.Config, active)
 	l.must(l.c.SignalDaemon(active, syscall.SIGHUP))
 	l.logsSay(active, "reload refused")
-	l.reloadUnnoticed(active, oldest)
-	l.refusesUpgrade(active, nscluster.Bin(), idle.Name+" "+tooOld)
-	l.runs(active, oldest)
-	l.reloadUnnoticed(idle, oldest)
+	l.reloadUnnoticed(active, last)
+	l.refusesUpgrade(active, exit.TempFail, idle)
+	l.runs(active, last)
+	l.reloadUnnoticed(idle, last)
 	l.reloadUnnoticed(active, nscluster.Bin())
 	l.reloadUnnoticed(idle, nscluster.Bin())
 
@@ -47,6 +55,9 @@ func TestUpgradeByWayOfTheOldestRelease(t *testing.T) {
 // fenced. In between, both are stopped and upgraded together.
 func TestUpgradeOfAStoppedNode(t *testing.T) {
 	old := released(t, nscluster.TooOld)
+	if nscluster.RanApart(t) {
+		return
+	}
 	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
 	active, idle := l.servePair(`primitive power stonith:fence_dummy params pcmk_host_list="a b" type=fail` + "\nproperty stonith-enabled=true\n")
 	l.bothTogether()
@@ -55,8 +66,14 @@ func TestUpgradeOfAStoppedNode(t *testing.T) {
 		l.must(l.c.StartDaemon(idle))
 		l.await(current, "the refusal", func(s status) bool { return strings.Contains(strings.Join(s.Warnings, " "), outdated.Name+" "+tooOld) })
 		time.Sleep(10 * unhurried) // beyond the ride-out
-		if out, err := l.c.Crm(t.Context(), current, "health"); err == nil || !strings.Contains(out, "cannot work together") {
-			t.Errorf("crm health on %s: %v\n%s", current.Name, err, out)
+		if out, err := l.c.Crm(t.Context(), current, "health"); err == nil {
+			t.Errorf("crm health succeeds on %s:\n%s", current.Name, out)
+		}
+		isRefusal := func(p problem.Problem) bool {
+			return p.Kind == problem.Machine && p.Subject == "release of "+outdated.Name
+		}
+		if open, err := api.NewClient(l.c.Socket(current)).Problems(t.Context()); !slices.ContainsFunc(open, isRefusal) {
+			t.Errorf("the problems on %s are %v, %v", current.Name, open, err)
 		}
 		for _, n := range l.c.Nodes {
 			if attempts, err := api.NewClient(l.c.Socket(n)).FenceHistory(t.Context(), ""); len(attempts) > 0 || err != nil {
@@ -94,6 +111,9 @@ func TestUpgradeOfAStoppedNode(t *testing.T) {
 // A machine of an old release cannot join, and a new one is not admitted to an old cluster.
 func TestUpgradeBeforeJoining(t *testing.T) {
 	old := released(t, nscluster.TooOld)
+	if nscluster.RanApart(t) {
+		return
+	}
 	for name, bins := range map[string]struct{ cluster, joiner string }{"old joiner": {nscluster.Bin(), old}, "old cluster": {old, nscluster.Bin()}} {
 		t.Run(name, func(t *testing.T) {
 			l := begin(t, nscluster.Options{Bin: bins.cluster, DetectWithin: unhurried})
@@ -116,11 +136,13 @@ func TestUpgradeBeforeJoining(t *testing.T) {
 	}
 }
 
-// refusesUpgrade installs other programs, and checks that the reload is refused with some words.
-func (l *life) refusesUpgrade(n *netlab.Node, bin, words string) {
+// refusesUpgrade installs this release, and checks that the reload is refused because of an outdated node.
+func (l *life) refusesUpgrade(n *netlab.Node, status exit.Code, outdated *netlab.Node) {
 	l.Helper()
-	if err := l.c.Upgrade(l.Context(), n, bin); err == nil || !strings.Contains(err.Error(), words) {
-		l.Fatalf("the reload of %s: got %v, want %q", n.Name, err, words)
+	err := l.c.Upgrade(l.Context(), n, nscluster.Bin())
+	refusal, exited := errors.AsType[*netlab.ExitError](err)
+	if !exited || refusal.Code != int(status) || !strings.Contains(err.Error(), outdated.Name+" "+tooOld) {
+		l.Fatalf("the reload of %s: got %v, want status %d because of %s", n.Name, err, status, outdated.Name)
 	}
 }
 

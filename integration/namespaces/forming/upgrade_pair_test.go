@@ -14,6 +14,9 @@ import (
 // machine loses its power while it serves, so that each release takes over from the other and takes it in again.
 func TestRollingUpgradeOfAPair(t *testing.T) {
 	old := released(t, nscluster.LastRelease)
+	if nscluster.RanApart(t) {
+		return
+	}
 	l := begin(t, nscluster.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
 	first, second := l.servePair("property two-node-takeover=addresses\n")
 	l.bothTogether()

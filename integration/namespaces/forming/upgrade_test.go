@@ -27,7 +27,7 @@ func buildReleases() error {
 		return nil
 	}
 	nscluster.Required = true
-	for _, commit := range []string{nscluster.LastRelease, nscluster.OldestRelease, nscluster.TooOld} {
+	for _, commit := range []string{nscluster.LastRelease, nscluster.TooOld} {
 		if _, err := nscluster.Released(commit); err != nil {
 			return err
 		}
@@ -39,6 +39,9 @@ func buildReleases() error {
 // configuration is changed. No node may be lost, the page must stay where it is, and no acknowledged change may be missing.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	old := released(t, nscluster.LastRelease)
+	if nscluster.RanApart(t) {
+		return
+	}
 	l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
 	l.servePage()
 	l.underLoad("the upgrade", nscluster.Bin(), func() {
@@ -62,6 +65,9 @@ func TestUpgradeAllAtOnce(t *testing.T) {
 // One node of three is upgraded, and then two. Each time, the serving node loses its power under load. Then all go back.
 func TestUpgradeOfThreeWithPowerCuts(t *testing.T) {
 	old := released(t, nscluster.LastRelease)
+	if nscluster.RanApart(t) {
+		return
+	}
 	l := begin(t, nscluster.Options{Bin: old, DetectWithin: unhurried})
 	l.servePage()
 	writing, stop := context.WithCancel(t.Context())

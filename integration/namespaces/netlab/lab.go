@@ -41,6 +41,9 @@ var ClientPrefix = netip.MustParsePrefix("10.77.0.1/24")
 // Inside says whether this process runs in the lab.
 func Inside() bool { return os.Getenv(roleEnv) != "" }
 
+// EnvironOutside returns the environment for a program that is to [Enter] a lab of its own.
+func EnvironOutside() []string { return append(os.Environ(), roleEnv+"=") }
+
 // Enter starts the lab. Outside the lab it runs this program again in new namespaces, waits for its end, and returns
 // its exit code and inside=false. Inside the lab it returns inside=true, and the program goes on. In a node's first
 // process it never returns.

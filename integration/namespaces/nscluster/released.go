@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/gofrs/flock"
 )
 
 // The commits of the releases that tests run.
@@ -16,9 +18,8 @@ const (
 	Release140 = "d7d975ca"
 	Release150 = "b47f156f"
 
-	LastRelease   = Release150
-	OldestRelease = Release140 // the oldest that may run beside this code; earlier ones are upgraded by way of it
-	TooOld        = Release130 // the newest release that may not
+	LastRelease = Release150 // the only one that may run beside this code; earlier ones are upgraded by way of it
+	TooOld      = Release140 // the newest that may not
 )
 
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
@@ -36,6 +37,14 @@ func Released(commit string) (string, error) {
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
 	}
+	turn := flock.New(bin + ".lock") // suites that run side by side would each build the same release
+	if err := turn.Lock(); err != nil {
+		return "", err
+	}
+	defer turn.Close()
+	if _, err := os.Stat(bin); err == nil {
+		return bin, nil
+	}
 	tree, err := os.MkdirTemp(cache, "building")
 	if err != nil {
 		return "", err
@@ -49,7 +58,7 @@ func Released(commit string) (string, error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
 	}
-	if err := os.Rename(filepath.Join(tree, "built"), bin); err != nil && !os.IsExist(err) { // another test may have been faster
+	if err := os.Rename(filepath.Join(tree, "built"), bin); err != nil {
 		return "", err
 	}
 	return bin, nil

@@ -38,7 +38,7 @@ func Programs(dir string) error {
 }
 
 func suite(run func() int) int {
-	if !netlab.Inside() {
+	if !netlab.Inside() && os.Getenv(apartEnv) == "" {
 		bin, err := os.MkdirTemp("", "stage")
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
