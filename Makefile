@@ -222,7 +222,7 @@ oracle: $(if $(FROM),,build) ## judge health; RUN=TestTwin judges by a lone serv
 		$(call test,./integration/namespaces/oracle,-count=1 -v -timeout 0 -run '^$(or $(RUN),TestOracle)$$')
 
 upgrade: build ## from the last release to this code and back, under load
-	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run 'Upgrade|ChecksAcrossReleases')
+	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -run 'Upgrade|ChecksAcrossReleases')
 
 # The suites systemd and pair install the package in Debians of their own. Each has a name, and is linked from build/roots.
 ROOTS         = $(ROOTS_$(RUN))
