@@ -2,15 +2,15 @@ package site
 
 import (
 	"archive/zip"
-	"bytes"
-	"compress/bzip2"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/mholt/archives"
 
 	"systole/crm/api/exit"
 )
@@ -31,26 +31,22 @@ func unpackDump(ctx context.Context, to io.Writer, path string) error {
 		return err
 	}
 	defer file.Close()
-	first := make([]byte, 8)
-	_, _ = file.ReadAt(first, 0) // the copy reports an error
-	begins := func(magic string) bool { return bytes.HasPrefix(first, []byte(magic)) }
-	decompressWith := func(program string) error {
-		cmd := exec.CommandContext(ctx, program, "-dc")
-		cmd.Stdin, cmd.Stdout = file, to
-		return run(cmd)
+	format, stream, err := archives.Identify(ctx, "", file) // by the content, because a panel's file names say little
+	if err != nil && !errors.Is(err, archives.NoMatch) {
+		return err
 	}
-	switch {
-	case begins("PK\x03"):
-		err = unzipDump(to, path)
-	case begins("\xfd7zXZ"):
-		err = decompressWith("xz")
-	case begins("\x28\xb5\x2f\xfd"):
-		err = decompressWith("zstd")
-	case begins("BZh"):
-		_, err = io.Copy(to, bzip2.NewReader(file))
-	default:
-		_, err = io.Copy(to, file)
+	switch format.(type) {
+	case archives.Zip:
+		return unzipDump(to, path)
+	case archives.Xz, archives.Zstd, archives.Bz2:
+		dump, err := format.(archives.Decompressor).OpenReader(stream)
+		if err != nil {
+			return err
+		}
+		defer dump.Close()
+		stream = dump
 	}
+	_, err = io.Copy(to, stream)
 	return err
 }
 
