@@ -39,12 +39,7 @@ type site struct {
 // newSite returns a site that serves its client and is OK. Each machine of the pair runs the script prepare before it joins.
 func newSite(t *testing.T, k siteKind, prepare string) *site {
 	s := &site{t: t, kind: k}
-	dir := filepath.Join(os.Getenv(dirEnv), "lab")
-	must(t, syscall.Mount("disks", dir, "tmpfs", 0, ""))
-	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	lab, err := netlab.New(dir)
-	must(t, err)
-	must(t, exec.Command("ip", "address", "replace", clientAddress+"/32", "dev", "lo").Run())
+	lab := newLab(t)
 	var apply, install string
 	switch k {
 	case vip:
@@ -55,10 +50,10 @@ func newSite(t *testing.T, k siteKind, prepare string) *site {
 		apply, install = "vip service=nginx", script(t, "shop.sh")
 	case service:
 		s.addServers(lab, page, securePage, upload)
-		apply = "service name=web from=a units=nginx dirs=/srv/uploads check=/ port=80 storage=shared:" + s.addDisk(dir, "64M")
+		apply = "service name=web from=a units=nginx dirs=/srv/uploads check=/ port=80 storage=shared:" + attachDisk(t, lab.Dir+"/disk", "64M", s.pair)
 	case database:
 		s.addServers(lab, query)
-		apply = "service name=pg from=a units=" + postgres + " dirs=/var/lib/postgresql,/etc/postgresql storage=shared:" + s.addDisk(dir, "200M")
+		apply = "service name=pg from=a units=" + postgres + " dirs=/var/lib/postgresql,/etc/postgresql storage=shared:" + attachDisk(t, lab.Dir+"/disk", "200M", s.pair)
 		install = script(t, "database.sh")
 	case lvsPair:
 		s.addDirectors(lab)
@@ -81,6 +76,17 @@ func newSite(t *testing.T, k siteKind, prepare string) *site {
 		t.Fatalf("the new site is not OK:\n%s", a.text)
 	}
 	return s
+}
+
+// newLab returns a network with the client's address. The disks of its machines will be in memory.
+func newLab(t *testing.T) *netlab.Lab {
+	dir := filepath.Join(os.Getenv(dirEnv), "lab")
+	must(t, syscall.Mount("disks", dir, "tmpfs", 0, ""))
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	lab, err := netlab.New(dir)
+	must(t, err)
+	must(t, exec.Command("ip", "address", "replace", clientAddress+"/32", "dev", "lo").Run())
+	return lab
 }
 
 // postgres is the database's unit, in a script.
@@ -116,16 +122,16 @@ func (s *site) addServers(lab *netlab.Lab, requests ...request) {
 	}
 }
 
-// addDisk gives both machines the same blank disk, and returns its name.
-func (s *site) addDisk(dir, size string) string {
-	out, err := exec.Command("sh", "-ec", `truncate -s "$1" "$0"; losetup --find --show "$0"`, dir+"/disk", size).Output()
-	must(s.t, err)
+// attachDisk gives some machines the same blank disk, and returns its name.
+func attachDisk(t *testing.T, image, size string, machines []*machine) string {
+	out, err := exec.Command("sh", "-ec", `truncate -s "$1" "$0"; losetup --find --show "$0"`, image, size).Output()
+	must(t, err)
 	device := strings.TrimSpace(string(out))
 	held, err := os.Open(device) // the kernel detaches it when it is closed, also if the test is killed
-	must(s.t, err)
-	s.t.Cleanup(func() { held.Close() })
-	must(s.t, exec.Command("losetup", "--detach", device).Run())
-	for _, m := range s.pair {
+	must(t, err)
+	t.Cleanup(func() { held.Close() })
+	must(t, exec.Command("losetup", "--detach", device).Run())
+	for _, m := range machines {
 		m.append("/etc/rc.local", "mknod "+device+" b $(tr : ' ' </sys/class/block/"+filepath.Base(device)+"/dev)\n")
 	}
 	return device
