@@ -21,6 +21,9 @@ import (
 // The addresses of the clients. The visitor is in the owner's office, which a closed site still admits.
 const visitor, outsider = clientAddress, "203.0.113.9"
 
+// userAgent lets the application leave the clients' own requests out of its log.
+const userAgent = "visitor"
+
 // clients reach one side at its address, whatever name they ask for.
 type clients struct {
 	address string
@@ -44,6 +47,7 @@ func (c *clients) request(from, method, url, body string, limit time.Duration) r
 	if err != nil {
 		panic(err) // the test has made the URL
 	}
+	req.Header.Set("User-Agent", userAgent)
 	return readReply(transport.RoundTrip(req))
 }
 
@@ -116,12 +120,11 @@ func (c *clients) beginSlowRequest() (finish func() reply) {
 	}
 	conn := tls.Client(plain, &tls.Config{RootCAs: c.trusted, ServerName: shopName})
 	_ = conn.SetDeadline(time.Now().Add(timeout)) // if this or a write fails, so does the read
-	fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: %s\r\nConnection: close\r\nContent-Type: application/x-www-form-urlencoded\r\n"+
-		"Content-Length: 4\r\n\r\na=", shopName)
+	fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nConnection: close\r\nContent-Length: 2\r\n\r\na", shopName, userAgent)
 	return func() reply {
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		fmt.Fprint(conn, "bc")
+		fmt.Fprint(conn, "b")
 		return readReply(http.ReadResponse(bufio.NewReader(conn), nil))
 	}
 }

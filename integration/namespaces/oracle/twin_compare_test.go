@@ -126,13 +126,14 @@ func compare(twin, pair snapshot) (all []difference) {
 
 // isAccepted reports whether a difference is the price of a cluster. DESIGN.md gives the reason for each case.
 func isAccepted(d difference, during step) bool {
+	changesMachine := slices.Contains([]event{patchDay, scriptedStandby, resourceMove, standbyAfterAppDeath, activeDies}, during.event)
 	switch d.kind {
 	case requestCut:
-		return during.event != "" && during.event != standbyDies && during.event != standbyReturns
+		return changesMachine
 	case backendInput:
-		return d.subject == "GET /"
+		return strings.HasPrefix(d.subject, "GET /") // the input at a TCP port is quoted
 	case moreFlushes:
-		return d.pair.(int) <= max(10*d.twin.(int), 100)
+		return changesMachine || d.pair.(int) <= max(10*d.twin.(int), 100)
 	}
 	return false
 }

@@ -86,7 +86,7 @@ func (s *sides) workOnPair(st step, active, standby *machine) error {
 	case place == inSettings:
 		s.edited = active
 	case place == withData && s.year.layout.hasData():
-	case !standby.Running():
+	case !standby.Running() || s.postponed != nil:
 		s.postponed = append(s.postponed, st.command())
 	default:
 		if err := standby.do(st.command()); err != nil {

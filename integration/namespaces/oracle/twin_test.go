@@ -69,9 +69,9 @@ func playYear(t *testing.T, y year) {
 	t.Log(y)
 	began := time.Now()
 	s := newSides(t, y)
-	must(t, s.copySettings(together))
+	failed := s.unexcused(s.copySettings(together))
 	setup := step{event: "the pair is set up", state: together}
-	s.settle(0, setup, s.confirmedDifferences(setup, snapshot{}, snapshot{}))
+	s.settle(0, setup, append(s.confirmedDifferences(setup, snapshot{}, snapshot{}), failed...))
 	for i, st := range y.steps {
 		t.Logf("%v: step %d: %v", time.Since(began).Round(time.Second), i+1, st)
 		s.play(i+1, st)
@@ -99,17 +99,22 @@ func (s *sides) play(number int, st step) {
 
 	differences := s.confirmedDifferences(st, twin, pair)
 	failures = append(failures, finish(), s.copySettings(st.state))
-	if st.state == returning && st.work != nil {
+	if st.state == returning && (st.work != nil || len(differences) > 0) {
 		failures = append(failures, s.catchUp(s.returned))
 	}
+	s.settle(number, st, append(differences, s.unexcused(failures...)...))
+}
+
+// unexcused returns a difference for each failure on the pair that is not a refusal.
+func (s *sides) unexcused(failures ...error) (all []difference) {
 	for _, err := range failures {
 		if isRefusal(err) {
 			s.t.Logf("refused: %v", err)
 		} else if err != nil {
-			differences = append(differences, difference{stepFails, "a command", "no failure", err})
+			all = append(all, difference{stepFails, "a command", "no failure", err})
 		}
 	}
-	s.settle(number, st, differences)
+	return all
 }
 
 // look completes a side's snapshot with what can be seen now.
@@ -181,7 +186,8 @@ func (s *sides) settle(number int, st step, differences []difference) {
 	if !slices.ContainsFunc(differences, isPage) {
 		return
 	}
-	if left := slices.DeleteFunc(s.confirmedDifferences(st, snapshot{}, snapshot{}), func(d difference) bool { return !isPage(d) }); len(left) > 0 {
-		s.t.Fatalf("the sides cannot be brought together: %v\n%s", left[0], active.health(plain).text)
+	left := s.confirmedDifferences(st, snapshot{}, snapshot{})
+	if i := slices.IndexFunc(left, isPage); i >= 0 {
+		s.t.Fatalf("the sides cannot be brought together: %v\n%s", left[i], active.health(plain).text)
 	}
 }

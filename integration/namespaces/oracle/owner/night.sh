@@ -2,11 +2,11 @@
 
 pass_night() {
 	rm -f /run/night
-	for lead in 2 6 20; do # cron may start too late on a busy computer, and then runs no job
+	for lead in 3 8 20; do # cron may start too late on a busy computer, and then runs no job
 		set_time_before_jobs $lead
 		systemctl try-restart cron # it reads the time zone only once
-		sleep $((lead + 2))
-		if [ -e /run/night ] || ! systemctl --quiet is-active cron; then
+		sleep $((lead + 1))
+		if ! systemctl --quiet is-active cron || timeout 8 sh -c 'until [ -e /run/night ]; do sleep 0.5; done'; then
 			while pgrep --parent "$(pgrep --oldest --exact cron)" >/dev/null 2>&1; do sleep 0.5; done
 			run_timers
 			return

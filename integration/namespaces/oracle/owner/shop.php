@@ -1,8 +1,11 @@
 <?php
-// The application of all sites. It logs each request, and keeps its data beside itself, and in MariaDB if the machine has that.
+// The application of all sites. It logs the requests that no client has sent.
+// It keeps its data beside itself, and in MariaDB if the machine has that.
 $path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
 $request = "$_SERVER[REQUEST_METHOD] $path";
-file_put_contents('/var/log/shop/requests', "$request\n", FILE_APPEND);
+if (($_SERVER['HTTP_USER_AGENT'] ?? '') != 'visitor') {
+	file_put_contents('/var/log/shop/requests', "$request\n", FILE_APPEND);
+}
 $data = __DIR__ . '/data';
 $database = file_exists('/run/mysqld/mysqld.sock') ? new mysqli('localhost', 'shop', 'shop', 'shop') : null;
 
