@@ -23,6 +23,7 @@ install_server() {
 	END
 	printf '[mysqld]\ndatadir = /srv/site/mysql\ninnodb_log_file_size = 32M\n' >/etc/mysql/mariadb.conf.d/90-shop.cnf
 	install_database
+	install -d -o mysql /run/mysqld # these machines do not run systemd-tmpfiles
 	systemctl enable --quiet --now mariadb
 }
 

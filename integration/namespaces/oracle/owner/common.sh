@@ -1,11 +1,12 @@
 # common.sh has the owner's work that is the same with every web server, as it is done on a lone machine.
 # The test sets OFFICE and BACKEND. The web server's file sets SERVER, its unit, and SHOP, the application's directory.
+export TMPDIR=/tmp # the database server cannot write to /root
 
 install_shop() {
-	install -d -o www-data -g www-data "$SHOP" "$SHOP/data"
+	install -d -o www-data -g www-data "$SHOP" "$SHOP/var" "$SHOP/var/data"
 	install -m 644 /root/shop.php "$SHOP/index.php"
-	install -o www-data -m 644 /dev/null "$SHOP/data/upload"
-	echo 'order 0' | install -o www-data -m 644 /dev/stdin "$SHOP/data/orders"
+	install -o www-data -m 644 /dev/null "$SHOP/var/data/upload"
+	echo 'order 0' | install -o www-data -m 644 /dev/stdin "$SHOP/var/data/orders"
 	mkdir "$SHOP/lib"
 	echo 0 >"$SHOP/lib/release"
 }
@@ -78,7 +79,7 @@ retire_account() {
 }
 
 # report NAME prints the command of a job that logs the newest order that it sees.
-report() { echo "{ tail -n 1 $SHOP/data/orders || echo no data; } 2>/dev/null >>/var/log/jobs/$1"; }
+report() { echo "{ tail -n 1 $SHOP/var/data/orders || echo no data; } 2>/dev/null >>/var/log/jobs/$1"; }
 
 edit_crontab() { echo "30 3 * * * $(report "$1")" | crontab -u "$1" -; }
 

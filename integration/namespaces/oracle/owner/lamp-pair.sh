@@ -7,13 +7,22 @@
 prepare_machine() {
 	values="address=$ADDRESS nodes=a,b interface=eth0 storage=/dev/sdb mirror=10.77.0.11,10.77.0.12 tiebreaker=none
 		web=apache app=own host=shop.example.org aliases=shop.example.net"
-	crm template lamp-pair --output /root/template/ $values
+	# The template must not find the daemon, or it would look for DRBD.
+	unshare --mount sh -ec 'mount -t tmpfs empty /run; crm template lamp-pair --output /root/template/ "$@"' - $values
 	cp -r /root/template/files/etc /
-	mkdir -p /etc/systole/templates /srv/site /var/www/systole-acme
+	mkdir -p /etc/systole/templates/rendered /srv/site /var/www/systole-acme
 	printf '%s\n' $values edition=3 >/etc/systole/templates/lamp-pair
+	record_files >/etc/systole/templates/rendered/lamp-pair
 	echo "cp -a $1 /dev/drbd0" | tee -a /etc/rc.local | sh -e
 	a2enmod -q rewrite headers expires
 	systemctl enable --quiet --now /etc/systemd/system/systole-site-*.timer
+}
+
+# record_files prints the record by which crm tells the template's text from the owner's edits.
+record_files() {
+	php -r 'foreach (array_slice($argv, 1) as $path) $files[] = ["path" => $path, "text" => file_get_contents($path)];
+		echo json_encode(["answers" => file_get_contents("/etc/systole/templates/lamp-pair"), "files" => $files]);' \
+		$(find /root/template/files -type f -printf '/%P\n')
 }
 
 # create_site does what the plan does on the machine that creates the data, and starts the site.

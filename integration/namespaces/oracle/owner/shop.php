@@ -6,7 +6,7 @@ $request = "$_SERVER[REQUEST_METHOD] $path";
 if (($_SERVER['HTTP_USER_AGENT'] ?? '') != 'visitor') {
 	file_put_contents('/var/log/shop/requests', "$request\n", FILE_APPEND);
 }
-$data = __DIR__ . '/data';
+$data = __DIR__ . '/var/data';
 $database = file_exists('/run/mysqld/mysqld.sock') ? new mysqli('localhost', 'shop', 'shop', 'shop') : null;
 
 switch ($request) {
