@@ -18,7 +18,7 @@ import (
 
 // This file has the clients of one side. They are outside its machines, and verify its certificates.
 
-// The addresses of the clients. The visitor is in the owner's office, which a closed site still admits.
+// The addresses of the clients. The visitor is in the owner's office, which a site still admits while it is closed or in maintenance.
 const visitor, outsider = clientAddress, "203.0.113.9"
 
 // userAgent lets the application leave the clients' own requests out of its log.

@@ -46,8 +46,8 @@ type sides struct {
 	returned *machine
 	// postponed are the commands that the standby gets when it is back.
 	postponed []string
-	// lostCopies have been reported. Nothing can bring them back.
-	lostCopies []string
+	// known has the kinds of the reported differences that no repair can end, by their subjects.
+	known map[string]kind
 }
 
 func newSides(t *testing.T, y year) *sides {
@@ -59,7 +59,7 @@ func newSides(t *testing.T, y year) *sides {
 	files, trusted := newCertificates(t, len(y.past)+len(y.steps))
 	files["/root/shop.php"] = script(t, "owner/shop.php")
 
-	s := &sides{t: t, year: y, sites: y.sites}
+	s := &sides{t: t, year: y, sites: y.sites, known: map[string]kind{}}
 	s.pair = newSide(t, lab, y.layout, "192.0.2.1", 1, "a", "b")
 	s.twin = newSide(t, lab, y.layout, "192.0.2.2", 3, "twin")
 	t.Cleanup(lab.Close)

@@ -106,7 +106,7 @@ func (s *sides) remember(st step) {
 	}
 }
 
-// put sends data to both shops, unless the twin's does not take it, as during its maintenance.
+// put sends data to both shops, unless the twin's does not take it, as under its rate limit.
 func (s *sides) put(path, data string) error {
 	if s.twin.put(path, data) && !s.pair.put(path, data) {
 		return fmt.Errorf("only the twin has acknowledged PUT %s", path)
@@ -202,12 +202,12 @@ func (s *sides) move(command, release string) (finish func() error, err error) {
 	return func() error { return source.do(release) }, err
 }
 
-// reunite makes the pair like its twin again, as far as the differences call for it, so that one fault does not hide the next.
-func (s *sides) reunite(differences []difference) {
+// reconcile makes the pair like its twin again, as far as the differences call for it, so that one fault does not hide the next.
+func (s *sides) reconcile(differences []difference) {
 	twin, first := s.twin.machines[0], s.pair.machines[0]
 	for _, d := range differences {
-		if d.kind == copyMissing {
-			s.lostCopies = append(s.lostCopies, d.subject)
+		if d.kind == copyMissing || d.kind == backendInput {
+			s.known[d.subject] = d.kind
 		}
 	}
 	has := func(wanted ...kind) bool {
@@ -219,7 +219,7 @@ func (s *sides) reunite(differences []difference) {
 	if has(hostKeyChanged) {
 		s.copyToPair(first, "/etc/ssh/ssh_host_ed25519_key", "/etc/ssh/ssh_host_ed25519_key.pub")
 	}
-	if has(pageFails, pageDiffers, pageExposed) {
+	if has(pageFails, pageDiffers, pageExposed, stepFails) {
 		s.copyToPair(twin, "/etc/letsencrypt/live/shop/fullchain.pem", "/etc/letsencrypt/live/shop/privkey.pem")
 		active, _ := s.roles()
 		s.t.Log(describe(active.try(asOwner("crm -w resource cleanup; reload"))))

@@ -71,7 +71,7 @@ func playYear(t *testing.T, y year) {
 	s := newSides(t, y)
 	failed := s.unexcused(s.copySettings(together))
 	setup := step{event: "the pair is set up", state: together}
-	s.settle(0, setup, append(s.confirmedDifferences(setup, snapshot{}, snapshot{}), failed...))
+	s.report(0, setup, append(s.confirmedDifferences(setup, snapshot{}, snapshot{}), failed...))
 	for i, st := range y.steps {
 		t.Logf("%v: step %d: %v", time.Since(began).Round(time.Second), i+1, st)
 		s.play(i+1, st)
@@ -102,7 +102,7 @@ func (s *sides) play(number int, st step) {
 	if st.state == returning && (st.work != nil || len(differences) > 0) {
 		failures = append(failures, s.catchUp(s.returned))
 	}
-	s.settle(number, st, append(differences, s.unexcused(failures...)...))
+	s.report(number, st, append(differences, s.unexcused(failures...)...))
 }
 
 // unexcused returns a difference for each failure on the pair that is not a refusal.
@@ -117,8 +117,8 @@ func (s *sides) unexcused(failures ...error) (all []difference) {
 	return all
 }
 
-// look completes a side's snapshot with what can be seen now.
-func (s *sides) look(at *side, seen snapshot) snapshot {
+// observe completes a side's snapshot with what can be seen now.
+func (s *sides) observe(at *side, seen snapshot) snapshot {
 	if seen.pages = at.pages(s.sites, s.year.layout.hasData()); seen.pages != nil {
 		if s.year.layout != lampApache {
 			seen.pages["visitor port "+backendPort] = at.query()
@@ -130,18 +130,19 @@ func (s *sides) look(at *side, seen snapshot) snapshot {
 	}
 	seen.sent = slices.Concat(at.backend.inputs(), at.logs(requestLog)["requests"])
 	seen.jobs = at.logs(jobLogs)
-	seen.copies = slices.DeleteFunc(at.copies(), func(newest string) bool { return slices.Contains(s.lostCopies, newest) })
+	seen.copies = at.copies()
 	return seen
 }
 
-// differences returns what is worse on the pair now, and is not accepted.
+// differences returns what is worse on the pair now, and is neither accepted nor known.
 func (s *sides) differences(st step, twin, pair snapshot) []difference {
 	// A twin that does not answer would make any pair look good.
 	var onTwin snapshot
-	if !within(outageTime, func() bool { onTwin = s.look(s.twin, twin); return isAnswered(onTwin.pages) }) {
+	if !within(outageTime, func() bool { onTwin = s.observe(s.twin, twin); return isAnswered(onTwin.pages) }) {
 		s.t.Fatalf("the twin does not answer: %v", onTwin.pages)
 	}
-	return slices.DeleteFunc(compare(onTwin, s.look(s.pair, pair)), func(d difference) bool { return isAccepted(d, st) })
+	all := compare(onTwin, s.observe(s.pair, pair))
+	return slices.DeleteFunc(all, func(d difference) bool { return isAccepted(d, st) || s.known[d.subject] == d.kind })
 }
 
 func isAnswered(pages map[string]reply) bool {
@@ -159,8 +160,8 @@ func (s *sides) confirmedDifferences(st step, twin, pair snapshot) []difference 
 	}
 }
 
-// settle reports the differences of a step, and brings the sides together again.
-func (s *sides) settle(number int, st step, differences []difference) {
+// report fails the test for the differences of a step, and brings the sides together again.
+func (s *sides) report(number int, st step, differences []difference) {
 	if len(differences) == 0 {
 		return
 	}
@@ -181,7 +182,7 @@ func (s *sides) settle(number int, st step, differences []difference) {
 	}
 	active, _ := s.roles()
 	s.t.Log(active.health(plain).text)
-	s.reunite(differences)
+	s.reconcile(differences)
 	isPage := func(d difference) bool { return d.kind == pageFails || d.kind == pageDiffers || d.kind == pageExposed }
 	if !slices.ContainsFunc(differences, isPage) {
 		return

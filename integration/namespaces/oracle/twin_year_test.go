@@ -12,12 +12,12 @@ import (
 
 const (
 	stepsPerYear = 16
-	// ownerDelay is how long an owner may look at an edit before he copies it, and rushTime is how long a rush lasts.
+	// ownerDelay is how long an edit may stay on one machine before it is copied, and rushTime is how long a rush lasts.
 	// Both leave the cluster the time to check a page twice, and to react.
 	ownerDelay, rushTime = 30 * time.Second, 40 * time.Second
 )
 
-// layout is a template with the web server behind it. Each has a file with its name in the directory owner, but for vip.
+// layout is a template with the web server behind it.
 type layout struct{ template, server string }
 
 var (

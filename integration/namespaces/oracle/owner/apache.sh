@@ -53,15 +53,16 @@ write_site() {
 	END
 }
 
+# set_rules NAME DIRECTIVE [CONDITION] replaces the site's rules.
 set_rules() {
-	printf '<If "%%{HTTP_HOST} =~ /^%s[.]/">\n%s\n</If>\n' "$1" "$2" >"/etc/apache2/conf-enabled/rules-$1.conf"
+	printf '<If "%%{HTTP_HOST} =~ /^%s[.]/ %s">\n%s\n</If>\n' "$1" "$3" "$2" >"/etc/apache2/conf-enabled/rules-$1.conf"
 	reload
 }
 
 add_site() { write_site "$1"; reload; }
 retire_site() { rm "/etc/apache2/sites-enabled/www-$1.conf"; reload; }
 close_site() { set_rules "$1" "Require ip $OFFICE"; }
-begin_maintenance() { set_rules "$1" 'Redirect 503 /'; }
+begin_maintenance() { set_rules "$1" 'Redirect 503 /' "&& ! -R '$OFFICE'"; }
 limit_rate() { :; } # Apache has no such limit, so the rush reaches the application
 reopen_site() { set_rules "$1" ''; }
 

@@ -53,6 +53,6 @@ set_rules() {
 add_site() { write_site "$1"; reload; }
 retire_site() { sed -i "/# site $1\$/d" $SETTINGS; set_rules "$1"; }
 close_site() { set_rules "$1" "deny if $1 !{ src $OFFICE }"; }
-begin_maintenance() { set_rules "$1" "return status 503 content-type text/plain string later hdr Retry-After 3600 if $1"; }
+begin_maintenance() { set_rules "$1" "return status 503 content-type text/plain string later hdr Retry-After 3600 if $1 !{ src $OFFICE }"; }
 limit_rate() { set_rules "$1" "deny deny_status 429 if $1 { sc_http_req_rate(0) gt 20 }" "track-sc0 hdr(host) if $1"; }
 reopen_site() { set_rules "$1"; }

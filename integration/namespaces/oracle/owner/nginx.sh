@@ -52,6 +52,6 @@ set_rules() { echo "$2" >"/etc/nginx/rules/$1"; reload; }
 add_site() { write_site "$1"; reload; }
 retire_site() { rm "/etc/nginx/sites/$1"; reload; }
 close_site() { set_rules "$1" "allow $OFFICE; deny all;"; }
-begin_maintenance() { set_rules "$1" 'add_header Retry-After 3600 always; return 503;'; }
+begin_maintenance() { set_rules "$1" "add_header Retry-After 3600 always; if (\$remote_addr != $OFFICE) { return 503; }"; }
 limit_rate() { set_rules "$1" 'limit_req zone=sites burst=40 nodelay;'; }
 reopen_site() { set_rules "$1" ''; }

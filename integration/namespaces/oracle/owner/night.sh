@@ -35,7 +35,8 @@ run_timer() {
 	service=$(systemctl show --value --property Unit "$1")
 	TZ=UTC systemd-analyze calendar --iterations 8 --base-time '2029-12-31 23:59:59' "$calendar" | grep ': ... 2030-01-01' |
 		while read -r _; do
-			systemctl start "$service" || true # what counts is what the job has left behind
-			sleep 2.1                          # systemd allows five starts in ten seconds
+			systemctl start "$service" || true                    # what counts is what the job has left behind
+			systemctl reset-failed "$service" 2>/dev/null || true # systemd allows only five starts in ten seconds
+			sleep 1                                               # an archive's name may have the time in seconds
 		done
 }
