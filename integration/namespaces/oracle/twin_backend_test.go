@@ -36,7 +36,8 @@ func newBackend(t *testing.T, host string) *backend {
 
 func (b *backend) serve(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience)) // if this fails, so does the read
+	// A client on a slow computer must not look like one that has sent nothing.
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // if this fails, so does the read
 	line, _ := bufio.NewReader(conn).ReadString('\n')
 	input := fmt.Sprintf("%.20q", strings.TrimSpace(line))
 	if strings.HasPrefix(line, "\x16\x03") { // the rest is random
