@@ -150,7 +150,10 @@ func (s *sides) copySettings(state pairState) error {
 	}
 	source := s.edited
 	s.edited = nil
-	return source.do("crm cluster copy --yes")
+	var err error
+	// A standby that has just returned may not answer yet, and the command can be repeated.
+	within(outageTime, func() bool { err = source.do("crm cluster copy --yes"); return err == nil || isRefusal(err) })
+	return err
 }
 
 // catchUp gives a standby that has returned what it has missed.
