@@ -202,13 +202,13 @@ long:
 
 # With this overlay for Go's runtime a seed repeats exactly. REPLAY=0 leaves it out.
 OVERLAY = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/overlay build/replay))
-SEEDED  = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim
+SEEDED  = SYSTOLE_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim
 
 replay: ## the stories of whole clusters in virtual time (PKG= RUN= SEED=)
 	@$(SEEDED) $(call test,$(or $(PKG),$(CLUSTERS)),$(OVERLAY) -count=1 $(if $(RUN),-v -run '^$(RUN)$$'))
 
 sim: ## clusters under random faults (SEED= COUNT= NODES= RUN=TestChain)
-	$(SEEDED) SYSTOLE_SIM_COUNT=$(or $(COUNT),300) SYSTOLE_SIM_NODES=$(NODES) \
+	$(SEEDED) SYSTOLE_COUNT=$(or $(COUNT),300) SYSTOLE_SIM_NODES=$(NODES) \
 		$(call test,./integration/sim,$(OVERLAY) -count=1 -timeout 0 -v -run '$(or $(RUN),TestSim$$)')
 
 sim-mutants: ## remove each safety rule, and expect a red test (RUN=pair/P7)
@@ -218,7 +218,7 @@ chaos: build demo-tool ## real daemons under random faults (SEED= TIME=60s PAIR=
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME) $(if $(PAIR),--pair) $(if $(D),--detect-within $(D))
 
 oracle: $(if $(FROM),,build) ## judge health; RUN=TestTwin judges by a lone server (SEED= COUNT=)
-	SYSTOLE_ORACLE_SEED=$(SEED) SYSTOLE_ORACLE_COUNT=$(or $(COUNT),$(if $(RUN),20,100)) SYSTOLE_BUILT=$(abspath $(or $(FROM),bin)) \
+	SYSTOLE_SEED=$(SEED) SYSTOLE_COUNT=$(or $(COUNT),$(if $(RUN),20,100)) SYSTOLE_BUILT=$(abspath $(or $(FROM),bin)) \
 		$(call test,./integration/namespaces/oracle,-count=1 -v -timeout 0 -run '^$(or $(RUN),TestOracle)$$')
 
 upgrade: build ## from the last release to this code and back, under load

@@ -49,7 +49,7 @@ func (s simulation) bubble(t *testing.T, o Options) (r Report) {
 				mustRepeat(t, r)
 			}
 		}
-		if len(r.Problems) > 0 || os.Getenv("SYSTOLE_SIM_COUNT") == "1" {
+		if len(r.Problems) > 0 || os.Getenv("SYSTOLE_COUNT") == "1" {
 			t.Logf("the whole trace is in %s", keep(t, r, ".trace"))
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // TestChain lets each seed's cluster live through a quarter of an hour of faults; in a plain go test, through five minutes.
 func TestChain(t *testing.T) {
 	span := 15 * time.Minute
-	if os.Getenv("SYSTOLE_SIM_COUNT") == "" && !long() {
+	if os.Getenv("SYSTOLE_COUNT") == "" && !long() {
 		span = 5 * time.Minute
 	}
 	play := func(seed uint64) Report {

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestHalfBroken tells each story once, to a cluster that has had no other faults. SYSTOLE_SIM_SEED varies them.
+// TestHalfBroken tells each story once, to a cluster that has had no other faults. SYSTOLE_SEED varies them.
 func TestHalfBroken(t *testing.T) {
-	seed := setting(t, "SYSTOLE_SIM_SEED", 1)
+	seed := setting(t, "SYSTOLE_SEED", 1)
 	run := func(name string, o Options) {
 		seed++
 		o.Seed = seed

@@ -24,7 +24,7 @@ func withGuest(o Options) Options {
 }
 
 func playOnce(t *testing.T, name string, o Options) {
-	o.Seed += setting(t, "SYSTOLE_SIM_SEED", 1)
+	o.Seed += setting(t, "SYSTOLE_SEED", 1)
 	t.Run(name, func(t *testing.T) {
 		if r := bubble(t, o); len(r.Problems) > 0 {
 			t.Errorf("%d nodes, %s:\n%s\n\n%s", r.Nodes, r.Mode, strings.Join(r.Problems, "\n"), r.Trace)
@@ -32,7 +32,7 @@ func playOnce(t *testing.T, name string, o Options) {
 	})
 }
 
-// TestHiccups tells each story once. SYSTOLE_SIM_SEED varies them. The mutants use their names.
+// TestHiccups tells each story once. SYSTOLE_SEED varies them. The mutants use their names.
 func TestHiccups(t *testing.T) {
 	for name, o := range map[string]Options{
 		"cut":        trio(false, defaultRideOut, shortHiccup(noNetwork, activeFollower)),
@@ -68,7 +68,7 @@ func TestDrawnHiccups(t *testing.T) {
 	if long() {
 		count = 96
 	}
-	for i := range setting(t, "SYSTOLE_SIM_COUNT", count) {
+	for i := range setting(t, "SYSTOLE_COUNT", count) {
 		playOnce(t, fmt.Sprint(i), Options{Seed: i, Nodes: int(setting(t, "SYSTOLE_SIM_NODES", 0)), story: drawnHiccup})
 	}
 }

@@ -28,7 +28,7 @@ func linked(t *testing.T, seed uint64) *cluster {
 }
 
 func TestOneLinkOfTwoCostsNoLease(t *testing.T) {
-	for seed := range setting(t, "SYSTOLE_LINK_SEEDS", 2) {
+	for seed := range setting(t, "SYSTOLE_COUNT", 2) {
 		synctest.Test(t, func(t *testing.T) {
 			c := linked(t, seed)
 			defer c.close()

@@ -37,7 +37,7 @@ func TestOutage(t *testing.T) {
 			t.Run(fmt.Sprintf("detect-within %v fencing %v DC %v", d, p.fencing, p.dc), func(t *testing.T) {
 				bound := outageBound(cmp.Or(d, 350*time.Millisecond), p.fencing)
 				var all []time.Duration
-				for seed := range setting(t, "SYSTOLE_OUTAGE_SEEDS", 4) {
+				for seed := range setting(t, "SYSTOLE_COUNT", 4) {
 					synctest.Test(t, func(t *testing.T) {
 						outage, trace := p.outage(t, seed)
 						if all = append(all, outage); outage > bound {

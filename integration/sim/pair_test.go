@@ -67,7 +67,7 @@ var pairStories = map[string]Options{
 	"a restored disk":              {Nodes: 2, mode: &mode{}, story: restore{dc: activeOne, restored: idleOne, taken: whileAlone}.play},
 }
 
-// TestPair tells the stories to clusters that have had no other faults. SYSTOLE_SIM_SEED varies them.
+// TestPair tells the stories to clusters that have had no other faults. SYSTOLE_SEED varies them.
 func TestPair(t *testing.T) {
 	for name, o := range pairStories {
 		playBothWays(t, name, o)
@@ -94,8 +94,8 @@ func TestDrawnStories(t *testing.T) {
 	if long() {
 		count = 96
 	}
-	for i := range setting(t, "SYSTOLE_SIM_COUNT", count) {
-		seed := setting(t, "SYSTOLE_SIM_SEED", 1) + i
+	for i := range setting(t, "SYSTOLE_COUNT", count) {
+		seed := setting(t, "SYSTOLE_SEED", 1) + i
 		if r := bubble(t, Options{Seed: seed, Nodes: 2, swapped: seed%2 == 0, story: drawn}); len(r.Problems) > 0 {
 			t.Errorf("seed %d, %s:\n%s\n\n%s", seed, r.Mode, strings.Join(r.Problems, "\n"), r.Trace)
 		}
@@ -112,7 +112,7 @@ func long() bool { return os.Getenv("SYSTOLE_LONG") != "" }
 
 // playBothWays plays a story. It plays it again with the names swapped if it is a contest, or with SYSTOLE_LONG.
 func playBothWays(t *testing.T, name string, o Options) {
-	o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
+	o.Seed = setting(t, "SYSTOLE_SEED", 1)
 	o.deadlines = &deadlines{rideOut: defaultRideOut}
 	for _, o.swapped = range []bool{false, true} {
 		if o.swapped && !long() && !slices.Contains(contests, name) {

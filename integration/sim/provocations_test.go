@@ -46,7 +46,7 @@ func TestProvocations(t *testing.T) {
 	if os.Getenv("SYSTOLE_MUTANTS") == "" {
 		t.Skip("a long test: make sim-mutants runs it")
 	}
-	first := setting(t, "SYSTOLE_SIM_SEED", 1)
+	first := setting(t, "SYSTOLE_SEED", 1)
 	for name, o := range provocations {
 		t.Run(name, func(t *testing.T) {
 			o.Nodes = cmp.Or(o.Nodes, 3)

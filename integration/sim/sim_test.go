@@ -38,11 +38,11 @@ const quick = 3
 // sideBySide bounds the memory that the seeds need together.
 const sideBySide = 4
 
-// eachSeed plays SYSTOLE_SIM_COUNT seeds from SYSTOLE_SIM_SEED on, and begins none after SYSTOLE_SIM_SECONDS. It calls judge for one
+// eachSeed plays SYSTOLE_COUNT seeds from SYSTOLE_SEED on, and begins none after SYSTOLE_SIM_SECONDS. It calls judge for one
 // report at a time, and returns the sums of their counts.
 func eachSeed(t *testing.T, count uint64, play func(seed uint64) Report, judge func(seed uint64, r Report)) map[string]int {
-	first := setting(t, "SYSTOLE_SIM_SEED", 1)
-	end := first + setting(t, "SYSTOLE_SIM_COUNT", count)
+	first := setting(t, "SYSTOLE_SEED", 1)
+	end := first + setting(t, "SYSTOLE_COUNT", count)
 	began, limit := time.Now(), time.Duration(setting(t, "SYSTOLE_SIM_SECONDS", 0))*time.Second
 	var taken atomic.Uint64
 	next := func() (uint64, bool) {

@@ -20,7 +20,7 @@ func TestHandovers(t *testing.T) {
 		"refreshed":  {3, true, handover{both, true, api.ResourceRefresh, time.Millisecond}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := Options{Seed: setting(t, "SYSTOLE_SIM_SEED", 1), Nodes: c.nodes, Links: 1, story: c.play,
+			o := Options{Seed: setting(t, "SYSTOLE_SEED", 1), Nodes: c.nodes, Links: 1, story: c.play,
 				mode: &mode{fencing: c.fencing}, deadlines: &deadlines{promotes: true}}
 			r := bubble(t, o)
 			if len(r.Problems) > 0 {

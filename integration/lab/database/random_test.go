@@ -50,8 +50,8 @@ var randomFaults = []struct {
 // TestRandomFaults compares all rows of both servers after each fault, with the settings of conf/examples/ha-lamp.
 func TestRandomFaults(t *testing.T) {
 	s := newStory(t, &clients{database: "wordpress", put: comment, pause: 2 * pause})
-	count, seed := s.number("SYSTOLE_LAB_FAULTS", "2"), s.number("SYSTOLE_LAB_SEED", "1")
-	t.Logf("SYSTOLE_LAB_FAULTS=%d SYSTOLE_LAB_SEED=%d make lab RUN=database TESTFLAGS=-run=RandomFaults", count, seed)
+	count, seed := s.number("SYSTOLE_COUNT", "2"), s.number("SYSTOLE_SEED", "1")
+	t.Logf("SYSTOLE_COUNT=%d SYSTOLE_SEED=%d make lab RUN=database TESTFLAGS=-run=RandomFaults", count, seed)
 	s.startBlog()
 	s.attend()
 	random := rand.New(rand.NewPCG(seed, 0))

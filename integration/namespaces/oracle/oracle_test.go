@@ -13,8 +13,8 @@ import (
 
 // The environment variables with the first seed and the number of draws.
 const (
-	seedEnv  = "SYSTOLE_ORACLE_SEED"
-	countEnv = "SYSTOLE_ORACLE_COUNT"
+	seedEnv  = "SYSTOLE_SEED"
+	countEnv = "SYSTOLE_COUNT"
 )
 
 const (

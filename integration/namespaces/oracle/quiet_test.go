@@ -20,7 +20,7 @@ func TestQuiet(t *testing.T) {
 		"chores": chores, "moves": movesAndRestarts, "limit": rateLimit, "clients-only": clientsOnly,
 	} {
 		if name != "chores" && !isLong() {
-			t.Run(name, func(t *testing.T) { t.Skip("a long test: make verify-all runs it") })
+			t.Run(name, func(t *testing.T) { t.Skip("a long test: make long runs it") })
 			continue
 		}
 		sites.Go(func() { isolate(t, name, dir, vip, story) })

@@ -26,7 +26,7 @@ var ownSeed = flag.Uint64("replay.seed", 0, "internal: the seed of the one test 
 func Seeded() bool { return *ownSeed != 0 }
 
 // Main is the TestMain of the package in the directory dir, such as ./crm/node. With the overlay, each test runs in its own process, with
-// a seed made of SYSTOLE_SIM_SEED and its name, and the flag -parallel says how many run at once. Such a test must not call t.Parallel.
+// a seed made of SYSTOLE_SEED and its name, and the flag -parallel says how many run at once. Such a test must not call t.Parallel.
 // A subtest repeats only as a part of its whole test.
 func Main(m *testing.M, dir string) {
 	flag.Parse()
@@ -51,9 +51,9 @@ func testFlag[T any](name string) T {
 
 // playAll plays the tests that the flags select, and prints the output of each when it has ended.
 func playAll(dir string) error {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SYSTOLE_SIM_SEED"), "1"), 10, 64)
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SYSTOLE_SEED"), "1"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("SYSTOLE_SIM_SEED: %w", err)
+		return fmt.Errorf("SYSTOLE_SEED: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(testFlag[time.Duration]("timeout"), 24*time.Hour))
 	defer cancel()
