@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -131,10 +132,11 @@ func exists(text string) error {
 
 func target(words []string) error {
 	makefile, err := os.ReadFile("Makefile")
-	if err != nil || len(words) == 0 {
+	benchmarks, includeErr := os.ReadFile("integration/bench.mk")
+	if err := errors.Join(err, includeErr); err != nil || len(words) == 0 {
 		return err
 	}
-	if !strings.Contains(string(makefile), "\n"+words[0]+":") {
+	if !strings.Contains(string(makefile)+string(benchmarks), "\n"+words[0]+":") {
 		return fmt.Errorf("the Makefile has no %s", words[0])
 	}
 	return nil

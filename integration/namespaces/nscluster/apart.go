@@ -1,7 +1,6 @@
 package nscluster
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"regexp"
@@ -14,7 +13,7 @@ import (
 // apartEnv is set in the processes that [RanApart] starts.
 const apartEnv = "SYSTOLE_STAGE_APART"
 
-// RanApart runs a test that mostly waits beside all others that call it. A process can have only one lab, so the test is
+// RanApart runs a test that mostly waits beside others that call it. A process can have only one lab, so the test is
 // repeated in a new process. There RanApart returns false, and the test goes on. In the first process it reports the
 // outcome and returns true, and the test must then return.
 func RanApart(t *testing.T) bool {
@@ -22,18 +21,13 @@ func RanApart(t *testing.T) bool {
 	if os.Getenv(apartEnv) != "" {
 		return false
 	}
-	var output bytes.Buffer
+	t.Parallel() // one test for each processor: more would starve the clusters, whose outages are measured
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.v", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$")
 	cmd.Env = append(netlab.EnvironOutside(), apartEnv+"=1")
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Parallel() // only now, because it would let no more tests start than there are processors
-	err := cmd.Wait()
-	t.Log("\n" + output.String())
-	if err != nil || !strings.Contains(output.String(), "--- PASS: "+t.Name()+" ") {
-		t.Errorf("the test has not passed in its own lab: %v", cmd.ProcessState)
+	output, err := cmd.CombinedOutput()
+	t.Logf("\n%s", output)
+	if err != nil || !strings.Contains(string(output), "--- PASS: "+t.Name()+" ") {
+		t.Errorf("the test has not passed in its own lab: %v", err)
 	}
 	return true
 }
