@@ -221,6 +221,9 @@ const loadTiming = " interval=1s warmup=1s"
 // other tests beside this one is theirs, and so is a run that had to wait for its
 // processor: a longer one must be good then.
 func TestThousandServers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs a processor of its own: make suites runs it")
+	}
 	var err error
 	for lasting := 4 * time.Second; lasting <= 32*time.Second; lasting *= 2 {
 		f := load(t, "http regex=hello"+loadTiming, lasting)
