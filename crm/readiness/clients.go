@@ -57,6 +57,9 @@ func (p Port) String() string {
 	return fmt.Sprint("port ", p.Number)
 }
 
+// IsWeb reports whether the port is one of the two that browsers use.
+func (p Port) IsWeb() bool { return p.Number == 80 || p.Number == 443 }
+
 // Rule is the port as firewalls write it: "80/tcp".
 func (p Port) Rule() string {
 	if p.UDP {
@@ -95,9 +98,6 @@ type Observation struct {
 	Remote, Local Reply
 	// Clients is true if the port was seen to answer hosts other than the prober in this round.
 	Clients bool
-	// Visits are the real requests to the port. Monitored is true if a monitor or a director sends its own.
-	Visits    []Visit
-	Monitored bool
 	// OpenCommand would open it in the firewall of its node; "" unless it fails and a known firewall is active.
 	OpenCommand string
 }
@@ -114,8 +114,9 @@ func (a Address) fails(o Observation) bool {
 
 // Judge returns the [Reachable] finding for the probes of one round. A failing port is a fault if clients are known or
 // likely to use it, and an outage if that is certain. openStandby is a node that would take the clients, or "".
+// An open port does not prove that clients are served, so package pages has the last word.
 func (a Address) Judge(seen []Observation, openStandby string) Finding {
-	f := Finding{Key: Key{Reachable, a.Resource}, Node: a.Node, Peer: a.Prober}
+	f := Finding{Key: Key{Reachable, a.Resource}, Node: a.Node, Peer: a.Prober, Pages: PageStates{}}
 	served := lists.Filter(seen, a.Serves)
 	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
 	// If no likely client port works, any guessed one that fails may be the service's main port.
@@ -126,12 +127,18 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	isOutage := func(o Observation) bool {
 		usedToWork := o.Answered || o.Visited
 		serverIsGone := (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
-		isLostWebPort := (o.Number == 80 || o.Number == 443) && o.Local.Outcome == Refused // neither stands in for the other
+		isLostWebPort := o.IsWeb() && o.Local.Outcome == Refused // neither stands in for the other
 		clientsNeedIt := o.Certainty == Declared || served == nil || likelyTheService(o) || isLostWebPort
 		return (usedToWork || serverIsGone) && clientsNeedIt
 	}
 	misaddressed := lists.Filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
-	visits := visitsOf(seen)
+	for _, o := range seen {
+		if a.Serves(o) {
+			f.Pages[o.String()] = PageServed
+		} else if a.fails(o) && isOutage(o) {
+			f.Pages[o.String()] = PageFailed
+		}
+	}
 	unconfirmed := lists.Filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
 	switch {
 	case misaddressed != nil:
@@ -139,8 +146,6 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		return f.With(Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(a.Address, o.Number), o.Remote.Sender))
 	case slices.ContainsFunc(faults, isOutage):
 		return a.withRemedy(f, faults, openStandby).With(Faulty, a.describe(faults))
-	case slices.ContainsFunc(visits, Visit.Fails):
-		return a.failedVisits(f, visits)
 	case faults != nil:
 		return a.withRemedy(f, faults, "").With(Unreached, a.describe(faults))
 	case slices.ContainsFunc(seen, func(o Observation) bool { return o.Remote.Outcome == Deferred }):
@@ -156,13 +161,7 @@ func (a Address) Judge(seen []Observation, openStandby string) Finding {
 		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Prober, a.Node), a.Address, join(answered, ", ", Observation.String))
 	}
 	if unconfirmed != nil {
-		text = strings.TrimPrefix(text+"; "+a.describe(unconfirmed), "; ")
-	}
-	switch {
-	case !provesService(served):
-		return a.onlyOpen(f, text, visits)
-	case unconfirmed != nil:
-		return f.With(Noted, text)
+		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(unconfirmed), "; "))
 	}
 	return f.With(Passed, text)
 }
@@ -247,11 +246,11 @@ func (o StandbyObservation) IsClosed() bool {
 
 // JudgeStandby returns the [Ports] finding for one standby: whether its firewall and servers would take the clients.
 func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
-	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
+	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource, Pages: PageStates{}}
 	var faults []string
 	var closed []Port
 	var openCommands []string
-	serverIsBroken, failsClients := false, false
+	serverIsBroken := false
 	addFault := func(remedy, format string, args ...any) {
 		faults = append(faults, fmt.Sprintf(format, args...))
 		f.Remedy = cmp.Or(f.Remedy, remedy)
@@ -270,12 +269,14 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		case !s.Warm || !o.Listens || o.Forwarded: // no server is expected to listen on the standby yet
 		case o.Bound == nil:
 			serverIsBroken = true
-			failsClients = failsClients || o.Certainty == Declared // a script may start a guessed server with the address
+			if o.Certainty == Declared { // a script may start a guessed server with the address
+				f.Pages[o.String()] = PageFailed
+			}
 			addFault("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
 		case !o.CoversAddress:
 			addFault(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
 		case o.Fault != "":
-			serverIsBroken, failsClients = true, true
+			serverIsBroken = true
 			addFault("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
 		}
 	}
@@ -287,7 +288,7 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		f.Remedy = strings.TrimSuffix(openPorts(closed, s.Node)+". "+f.Remedy, ". ")
 	}
 	if serverIsBroken { // a drill would send the clients to that server
-		f.Command, f.FailsClients = "crm health --check", failsClients
+		f.Command = "crm health --check"
 		f.Remedy += fmt.Sprintf(`, then run %q. If clients do not use that port, list theirs in place of "none" in "crm resource meta %s set %s none".`,
 			f.Command, a.Resource, ClientPorts)
 		return f
@@ -331,6 +332,8 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Severity, p.Summary = problem.Critical, fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Node)
 		p.Cause += " Clients discard such answers."
 		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
+	case f.AnswerHasChanged:
+		p.Kind, p.Summary = problem.Unreachable, fmt.Sprintf("The answer of %s has changed on %s", f.Resource, f.Node)
 	case f.Verdict == Unreached:
 		p.Kind, p.Summary = problem.Unreachable, fmt.Sprintf("%s may not serve clients on %s", f.Resource, f.Node)
 	default:

@@ -14,8 +14,7 @@ func TestJudgeAddress(t *testing.T) {
 	known := func(p Port) Port { p.Answered = true; return p }
 	visited := declared
 	visited.Visited = true
-	works := []Visit{{HasWorked: true}}
-	web := Observation{Port: declared, Remote: accepted, Visits: works}
+	web := Observation{Port: declared, Remote: accepted}
 	for name, row := range map[string]struct {
 		prober string
 		seen   []Observation
@@ -25,10 +24,10 @@ func TestJudgeAddress(t *testing.T) {
 		"never reached":                {"b", []Observation{{Port: declared, Remote: dropped, Local: accepted}}, Unreached},
 		"has stopped":                  {"b", []Observation{{Port: known(declared), Remote: dropped, Local: accepted}}, Faulty},
 		"refused on its own node":      {"b", []Observation{{Port: declared, Remote: refused, Local: refused}}, Faulty},
-		"only real clients":            {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true, Visits: works}}, Noted},
+		"only real clients":            {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true}}, Noted},
 		"a night without them":         {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted}}, NotChecked},
 		"their server has died":        {"b", []Observation{{Port: visited, Remote: dropped, Local: refused}}, Faulty},
-		"alone":                        {"", []Observation{{Port: declared, Local: accepted, Visits: works}}, Passed},
+		"alone":                        {"", []Observation{{Port: declared, Local: accepted}}, Passed},
 		"alone and refused":            {"", []Observation{{Port: declared, Local: refused}}, Faulty},
 		"a guess has left the address": {"", []Observation{{Port: Port{Certainty: Likely, Listened: true}, Local: refused}}, Faulty},
 		"a guess was never there":      {"", []Observation{{Port: likely, Local: refused}}, Unreached},

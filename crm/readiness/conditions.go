@@ -78,6 +78,11 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 			e.Forecast = e.Forecast.Without(f.Resource, f.Node)
 		}
 	}
+	for _, f := range e.Findings {
+		if f.HasUncheckedPages {
+			e.Forecast = e.Forecast.WithoutPages(f.Resource, f.Peer)
+		}
+	}
 	for _, service := range services {
 		e.Forecast.Conditions = append(e.Forecast.Conditions,
 			forecast.Conditions{Service: service.Name, Serving: e.servingCondition(service), Ready: e.readyCondition(service), Notes: e.notes(service)})
@@ -187,7 +192,7 @@ func (e Evidence) readyCondition(service Outline) forecast.Condition {
 	}
 	worst := slices.MinFunc(parts, forecast.Compare)
 	switch {
-	case worst.Verdict == forecast.Stays, worst.Cause.Reason == forecast.TooLarge:
+	case worst.Verdict == forecast.Stays, worst.Cause.Reason == forecast.TooLarge, worst.Cause.Reason == forecast.PagesUnchecked:
 		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: worst.Cause.String()}
 	case worst.Verdict == forecast.Blocked:
 		return forecast.Condition{Status: forecast.ConditionFalse, Evidence: worst.Cause.String()}

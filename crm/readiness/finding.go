@@ -98,8 +98,12 @@ type Finding struct {
 	Confirmed bool `json:",omitempty"`
 	// PortIsOpen is true if a [Reachable] check has seen an open port, and nothing more.
 	PortIsOpen bool `json:",omitempty"`
-	// FailsClients is true if a [Ports] check has seen the standby's server fail a request, or lack a declared port.
-	FailsClients bool `json:",omitempty"`
+	// AnswerHasChanged is true if a [Reachable] check is [Unreached] only because the server has begun to turn clients away.
+	AnswerHasChanged bool `json:",omitempty"`
+	// HasUncheckedPages is true if a [Ports] check is [NotChecked] because some sites cannot be requested on the standby.
+	HasUncheckedPages bool `json:",omitempty"`
+	// Pages are those of the Node for a [Reachable] check, and those of the Peer for a [Ports] check.
+	Pages PageStates `json:",omitempty"`
 	// At is when the check has ended.
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.

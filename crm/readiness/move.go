@@ -36,6 +36,8 @@ type Blocker struct {
 	Text   string
 	// OneWay is true if the target has a newer release of a server that owns data, or may have.
 	OneWay bool `json:",omitempty"`
+	// AwaitsPages is true if the blocker says only that the target has not answered for its pages yet.
+	AwaitsPages bool `json:",omitempty"`
 }
 
 // Nodes returns the nodes on which the move starts or stops something.

@@ -42,6 +42,8 @@ type VirtualIP struct {
 	Ports []uint16
 	// Pages is nil unless the configuration names them. An entry without a host is a path on every site.
 	Pages []url.URL
+	// ExceptedSites are the host names whose pages are not to be requested.
+	ExceptedSites []string
 	// Behind has the IDs of the primitives that are tied to the address by a group, order or colocation, in either direction.
 	Behind []string
 	// Partial is true if the address or a primitive behind it is not running normally. A port may then be closed on purpose.
@@ -81,7 +83,7 @@ func (c *Cluster) VirtualIPs() []VirtualIP {
 func (c *Cluster) virtualIP(r *status.Resource, address netip.Addr) VirtualIP {
 	vip := VirtualIP{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
 	vip.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // an invalid value was reported when it was configured
-	vip.Pages, _ = ParsePages(r.Meta[ClientPage])
+	vip.Pages, vip.ExceptedSites, _ = ParsePages(r.Meta[ClientPage])
 	vip.Partial = isChanging(r)
 	works := map[string]bool{} // by primitive: whether at least one instance is managed and runs normally
 	for i := range c.s.Resources {

@@ -39,7 +39,7 @@ var layerNames = map[layer]string{
 
 func layerOf(pkg string) layer {
 	switch {
-	case pkg == "resources", pkg == "resources/plaintext", pkg == "resources/servers":
+	case pkg == "resources", pkg == "resources/plaintext", pkg == "resources/servers", pkg == "resources/visit":
 		return contract
 	case under(pkg, "resources/executor"):
 		return executor

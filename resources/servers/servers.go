@@ -24,6 +24,8 @@ type Server struct {
 	Test   Test
 	// Accounts is the command that lists the server's users, if it keeps them in a file that cannot be compared between nodes.
 	Accounts Listing
+	// Says503ForDeadBackend is true for a web server that does so. Others say 502, and keep 503 for limits and maintenance.
+	Says503ForDeadBackend bool
 	// KernelPort is a TCP port on which the kernel listens for it, or 0.
 	KernelPort uint16
 }

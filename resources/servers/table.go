@@ -11,7 +11,7 @@ var (
 		Programs: list{"/usr/sbin/nginx"}, Data: list{"/var/www"}, Config: list{"/etc/nginx"}, Test: Test{"-t", list{"-c", "-p", "-g", "-e"}}}
 	Apache = Server{Title: "Apache", Units: list{"apache2", "httpd"}, Aliases: list{"apache", "apachectl", "apache2ctl"}, Kind: Web, Risk: Harmless,
 		Programs: list{"/usr/sbin/apache2"}, Data: list{"/var/www"}, Config: list{"/etc/apache2", "/etc/httpd"},
-		Test: Test{"-t", list{"-f", "-d", "-D", "-C", "-c"}}}
+		Test: Test{"-t", list{"-f", "-d", "-D", "-C", "-c"}}, Says503ForDeadBackend: true}
 	PHPFPM = Server{Title: "PHP-FPM", Units: list{"php-fpm"}, Kind: Other, Risk: WrongAnswers, Programs: list{"/usr/sbin/php-fpm*"},
 		Config: list{"/etc/php/*/fpm", "/etc/php-fpm.conf", "/etc/php-fpm.d"}, Test: Test{"-t", list{"-y", "--fpm-config", "-c", "-d", "-p", "--prefix"}}}
 	MySQL = Server{Title: "MariaDB, MySQL", Units: list{"mariadb", "mysql", "mysqld"}, Aliases: list{"mariadbd", "percona"}, Kind: Database, Risk: Corruption,
@@ -21,7 +21,8 @@ var (
 
 var table = []*Server{
 	&Nginx,
-	{Title: "HAProxy", Units: list{"haproxy"}, Kind: Web, Risk: WrongAnswers, Config: list{"/etc/haproxy"}, Test: Test{"-c", list{"-f", "-C", "-L"}}},
+	{Title: "HAProxy", Units: list{"haproxy"}, Kind: Web, Risk: WrongAnswers, Config: list{"/etc/haproxy"}, Test: Test{"-c", list{"-f", "-C", "-L"}},
+		Says503ForDeadBackend: true},
 	&Apache,
 	&PHPFPM,
 	{Title: "Squid", Units: list{"squid"}, Kind: Other, Risk: WrongAnswers, Config: list{"/etc/squid"}},

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -49,12 +50,16 @@ type Page struct {
 	Path        string // after redirects
 	Status      int
 	Location    string
+	Header      http.Header
 	Body        []byte
 	Certificate *x509.Certificate // nil without TLS
 	Issuers     []*x509.Certificate
 }
 
 func (p Page) redirects() bool { return p.Status/100 == 3 && p.Location != "" }
+
+// HasRetryAfter reports whether the server has said when to ask again, as a maintenance page does.
+func (p Page) HasRetryAfter() bool { return p.Header.Get("Retry-After") != "" }
 
 const (
 	maxPage      = 4 << 20
@@ -99,19 +104,19 @@ func (s Site) requestFPM(ctx context.Context, target *url.URL) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	return Page{Status: r.Status, Location: r.Header.Get("Location"), Body: r.Body}, nil
+	return Page{Status: r.Status, Location: r.Header.Get("Location"), Header: r.Header, Body: r.Body}, nil
 }
 
 func (s Site) requestHTTP(ctx context.Context, target *url.URL) (Page, error) {
 	address := s.addressFor(target)
 	r, err := web.Request{URL: target, Address: address, UserAgent: s.UserAgent, MaxBody: maxPage}.Do(ctx)
-	if network, ok := errors.AsType[*net.OpError](err); ok {
+	if network, ok := errors.AsType[*net.OpError](err); ok && network.Addr != nil {
 		err = network.Err // without the client's port, which would make each monitor's reason a new one
 	}
 	if err != nil {
 		return Page{}, fmt.Errorf("cannot get %s from %s: %w", target, address, err)
 	}
-	return Page{Status: r.Status, Location: r.Location, Body: r.Body, Certificate: r.Certificate, Issuers: r.Issuers}, nil
+	return Page{Status: r.Status, Location: r.Location, Header: r.Header, Body: r.Body, Certificate: r.Certificate, Issuers: r.Issuers}, nil
 }
 
 // addressFor returns the address to dial for target: s.Address, or another port after a redirect between HTTP and HTTPS.

@@ -19,6 +19,8 @@ func (s Site) Visit(ctx context.Context, path string) (Page, error) {
 		return page, err
 	case page.Status == http.StatusTooManyRequests:
 		return page, hangcheck.ErrBusy
+	case page.Status == http.StatusServiceUnavailable && !page.HasRetryAfter():
+		return page, hangcheck.ErrOverflow
 	case page.Status >= http.StatusBadRequest && page.Status != http.StatusUnauthorized:
 		return page, fmt.Errorf("HTTP status %d", page.Status)
 	}

@@ -28,6 +28,7 @@ type Request struct {
 type Response struct {
 	Status      int
 	Location    string
+	Header      http.Header
 	Body        []byte
 	Certificate *x509.Certificate   // nil without TLS
 	Issuers     []*x509.Certificate // the rest of the chain that the server has sent
@@ -83,7 +84,7 @@ func (r Request) send(ctx context.Context, proxied bool) (Response, error) {
 		return Response{}, err
 	}
 	defer raw.Body.Close()
-	response := Response{Status: raw.StatusCode, Location: raw.Header.Get("Location")}
+	response := Response{Status: raw.StatusCode, Location: raw.Header.Get("Location"), Header: raw.Header}
 	if raw.TLS != nil {
 		response.Certificate = raw.TLS.PeerCertificates[0]
 		response.Issuers = raw.TLS.PeerCertificates[1:]

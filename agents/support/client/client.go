@@ -18,6 +18,7 @@ import (
 
 	"systole/agents/internal/pagecheck"
 	"systole/agents/internal/web"
+	"systole/resources/visit"
 )
 
 // Question says how to test one port. Without HTTP or TLS, nothing is sent to it.
@@ -36,24 +37,9 @@ type Answer struct {
 	Refusal string
 	// Status is that of "GET /"; 0 without HTTP.
 	Status      int
-	Certificate *Certificate
+	Certificate *visit.Certificate
 	// IsKnock is true if the answer comes from [Knock], which tests only whether a SYN reaches a server.
 	IsKnock bool `json:",omitempty"`
-}
-
-// Certificate is a summary of a server's TLS certificate.
-type Certificate struct {
-	Names []string
-	// Key is a checksum of the public key.
-	Key                          string
-	SelfSigned, Trusted, Expired bool
-	// NotBefore and NotAfter belong to the first certificate of the trusted chain to expire, or else to the leaf.
-	NotBefore, NotAfter time.Time
-}
-
-// Covers reports whether a client that has asked for a name accepts the certificate's names.
-func (c *Certificate) Covers(name string) bool {
-	return (&x509.Certificate{DNSNames: c.Names}).VerifyHostname(name) == nil
 }
 
 const (
@@ -108,7 +94,7 @@ func greets(conn net.Conn) bool {
 }
 
 // handshake returns the server's certificate, even if the server demands a client certificate. It is nil without TLS.
-func handshake(ctx context.Context, conn net.Conn, serverName string) (c *Certificate) {
+func handshake(ctx context.Context, conn net.Conn, serverName string) (c *visit.Certificate) {
 	_ = conn.SetDeadline(time.Now().Add(connectTimeout))
 	_ = tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
 		c = describe(s.PeerCertificates)
@@ -117,13 +103,13 @@ func handshake(ctx context.Context, conn net.Conn, serverName string) (c *Certif
 	return c
 }
 
-func describe(chain []*x509.Certificate) *Certificate {
+func describe(chain []*x509.Certificate) *visit.Certificate {
 	leaf, intermediates := chain[0], x509.NewCertPool()
 	for _, c := range chain[1:] {
 		intermediates.AddCert(c)
 	}
 	_, distrust := leaf.Verify(x509.VerifyOptions{Intermediates: intermediates})
-	c := &Certificate{Names: leaf.DNSNames, Key: fmt.Sprintf("%x", sha256.Sum256(leaf.RawSubjectPublicKeyInfo)),
+	c := &visit.Certificate{Names: leaf.DNSNames, Key: fmt.Sprintf("%x", sha256.Sum256(leaf.RawSubjectPublicKeyInfo)),
 		SelfSigned: slices.Equal(leaf.RawIssuer, leaf.RawSubject), Trusted: distrust == nil, Expired: time.Now().After(leaf.NotAfter)}
 	first := pagecheck.FirstToExpire(leaf, chain[1:], time.Now())
 	c.NotBefore, c.NotAfter = first.NotBefore, first.NotAfter

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"systole/resources/visit"
 )
 
 func askAt(t *testing.T, l net.Listener, withHTTP bool) Answer {
@@ -53,11 +55,11 @@ func TestOtherServersAreSentNothing(t *testing.T) {
 }
 
 func TestRegression(t *testing.T) {
-	with := func(name string, c Certificate) Answer {
+	with := func(name string, c visit.Certificate) Answer {
 		c.Names = []string{name}
 		return Answer{Certificate: &c}
 	}
-	shop := with("www.shop.example", Certificate{Trusted: true})
+	shop := with("www.shop.example", visit.Certificate{Trusted: true})
 	for i, row := range []struct {
 		before, after Answer
 		want          string
@@ -69,12 +71,12 @@ func TestRegression(t *testing.T) {
 		{Answer{Status: 401}, Answer{Status: 502}, "502 instead of 401"},
 		{Answer{Status: 404}, Answer{Status: 200}, ""},
 		{shop, Answer{}, "no longer offers TLS"},
-		{shop, with("*.shop.example", Certificate{Trusted: true, Key: "other"}), ""},
-		{shop, with("www.shop.example", Certificate{Expired: true}), "expired"},
-		{shop, with("www.shop.example", Certificate{}), "not trusted"},
-		{shop, with("blog.example", Certificate{Trusted: true}), "not for www.shop.example"},
-		{with("shop", Certificate{SelfSigned: true}), with("shop", Certificate{SelfSigned: true, Key: "other"}), "self-signed"},
-		{with("a.example", Certificate{SelfSigned: true}), with("b.example", Certificate{SelfSigned: true, Key: "other"}), ""},
+		{shop, with("*.shop.example", visit.Certificate{Trusted: true, Key: "other"}), ""},
+		{shop, with("www.shop.example", visit.Certificate{Expired: true}), "expired"},
+		{shop, with("www.shop.example", visit.Certificate{}), "not trusted"},
+		{shop, with("blog.example", visit.Certificate{Trusted: true}), "not for www.shop.example"},
+		{with("shop", visit.Certificate{SelfSigned: true}), with("shop", visit.Certificate{SelfSigned: true, Key: "other"}), "self-signed"},
+		{with("a.example", visit.Certificate{SelfSigned: true}), with("b.example", visit.Certificate{SelfSigned: true, Key: "other"}), ""},
 	} {
 		if got := row.after.Regression(row.before, "a"); !strings.Contains(got, row.want) || (got == "") != (row.want == "") {
 			t.Errorf("row %d: got %q, want %q", i, got, row.want)

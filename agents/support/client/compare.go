@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"systole/resources/visit"
 )
 
 // This file compares what a port answers after a move with what it answered before.
@@ -43,16 +45,16 @@ func (a Answer) Regression(before Answer, node string) string {
 	case before.Status != 0 && a.Status != before.Status && !repaired:
 		return fmt.Sprintf("answers with HTTP status %d instead of %d", a.Status, before.Status)
 	case before.Certificate != nil:
-		return a.Certificate.regression(before.Certificate, node)
+		return certificateRegression(a.Certificate, before.Certificate, node)
 	}
 	return ""
 }
 
-// regression is like [Answer.Regression] for certificates. Nodes may have different ones, if clients accept each.
-func (c *Certificate) regression(before *Certificate, node string) string {
+// certificateRegression is like [Answer.Regression] for certificates. Nodes may have different ones, if clients accept each.
+func certificateRegression(c, before *visit.Certificate, node string) string {
 	// Ignore the names of the old node itself, which the new node's certificate need not have.
 	names := slices.DeleteFunc(slices.Clone(before.Names), func(name string) bool { return name == "localhost" || strings.HasPrefix(name+".", node+".") })
-	lost := slices.DeleteFunc(slices.Clone(names), c.covers)
+	lost := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return hasName(c, name) })
 	switch {
 	case before.Expired:
 		return ""
@@ -68,7 +70,8 @@ func (c *Certificate) regression(before *Certificate, node string) string {
 	return ""
 }
 
-func (c *Certificate) covers(name string) bool {
+// hasName is like [visit.Certificate.Covers], but name may be a wildcard itself.
+func hasName(c *visit.Certificate, name string) bool {
 	_, domain, _ := strings.Cut(name, ".")
 	return slices.Contains(c.Names, name) || slices.Contains(c.Names, "*."+domain)
 }

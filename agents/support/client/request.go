@@ -1,86 +1,36 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
+	"strings"
+	"syscall"
 	"time"
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/pagecheck"
-	"systole/agents/internal/retry"
+	"systole/agents/support/footprint"
+	"systole/resources/visit"
 )
 
-// This file sends a real request to a server, and says whether a client would be content with the answer.
-
-// Protocol is how a [Request] is sent.
-type Protocol string
-
-// The protocols.
-const (
-	HTTP       Protocol = "http"
-	HTTPS      Protocol = "https"
-	Handshake  Protocol = "tls" // asks only for the certificate
-	PostgreSQL Protocol = "postgresql"
-	MySQL      Protocol = "mysql"
-)
-
-// Request is a question that real clients ask too.
-type Request struct {
-	Protocol Protocol
-	Port     uint16
-	// Name is the site's host name. Without one, the server's default site answers.
-	Name string
-	Path string // of a web page
-}
-
-// IsPage reports whether the request is for a web page.
-func (r Request) IsPage() bool { return r.Protocol == HTTP || r.Protocol == HTTPS }
-
-// URL returns the request as a client of an address would write it.
-func (r Request) URL(address netip.Addr) string {
-	host := net.JoinHostPort(cmp.Or(r.Name, address.String()), strconv.Itoa(int(r.Port)))
-	isDefaultForHTTP, isDefaultForHTTPS := r.Protocol == HTTP && r.Port == 80, r.Protocol == HTTPS && r.Port == 443
-	if isDefaultForHTTP || isDefaultForHTTPS {
-		host = host[:len(host)-len(fmt.Sprint(":", r.Port))] // an IPv6 address keeps its brackets
-	}
-	return string(r.Protocol) + "://" + host + r.Path
-}
-
-// Result is the outcome of a [Request].
-type Result struct {
-	// Fault says why a client would not be content; "" if it would.
-	Fault string
-	// Busy is true if the request has had no answer, but the server attends to other clients.
-	Busy bool
-	// Certificate is nil without TLS.
-	Certificate *Certificate
-}
-
-// Works reports whether the request was answered well.
-func (r Result) Works() bool { return r.Fault == "" && !r.Busy }
+// This file sends a real request to a server, and describes the answer.
 
 const (
 	// answerTimeout is how long a request may take. Few visitors wait as long.
 	answerTimeout = 15 * time.Second
-	// A wrong answer is asked for again, so that neither a restart of the application nor a queue that overflows now and then
-	// counts. A slow request is never repeated: the server goes on working at it.
-	maxTries   = 3
-	retryPause = 750 * time.Millisecond
-	// TryWithin bounds a call of [Request.Try].
+	// TryWithin bounds a call of [Try].
 	TryWithin = answerTimeout + 2*time.Second
 )
 
-// Try sends the request to an address. It connects to no other machine, wherever a page redirects to.
-func (r Request) Try(ctx context.Context, address netip.Addr) (result Result) {
+// Try sends a request to an address, once. It connects to no other machine, wherever a page redirects to.
+func Try(ctx context.Context, r visit.Request, address netip.Addr) (result visit.Result) {
 	at := netip.AddrPortFrom(address, r.Port)
-	if r.Protocol == Handshake {
+	if r.Protocol == visit.Handshake {
 		result.Certificate = Ask(ctx, address, Question{Port: r.Port, TLS: true, ServerName: r.Name}).Certificate
 		if result.Certificate == nil {
 			result.Fault = "it offers no certificate"
@@ -88,38 +38,47 @@ func (r Request) Try(ctx context.Context, address netip.Addr) (result Result) {
 		return result
 	}
 	err := hangcheck.Visit(ctx, at.String(), answerTimeout, func(ctx context.Context) (err error) {
-		for try, began := 1, time.Now(); ; try++ {
-			result.Certificate, err = r.send(ctx, at)
-			isLastTry, wasSlow := try == maxTries, time.Since(began) > maxTries*retryPause
-			if err == nil || isLastTry || wasSlow || !retry.Sleep(ctx, retryPause) {
-				return err
-			}
-		}
+		result, err = send(ctx, r, at)
+		return err
 	})
-	result.Busy = errors.Is(err, hangcheck.ErrBusy)
-	if err != nil && !result.Busy {
-		result.Fault = err.Error()
+	if result.Busy = errors.Is(err, hangcheck.ErrBusy); err != nil && !result.Busy {
+		result.Fault, result.HungUp = err.Error(), isHangUp(err)
+	}
+	if errors.Is(err, hangcheck.ErrOverflow) {
+		result.Crowded, _ = footprint.IsCrowded(ctx, at) // an error means that nobody was seen
 	}
 	return result
 }
 
-// send makes one attempt. For HTTPS, it returns the server's certificate even if the page is faulty.
-func (r Request) send(ctx context.Context, at netip.AddrPort) (*Certificate, error) {
+// send returns what the answer shows even if it is faulty, such as the server's certificate.
+func send(ctx context.Context, r visit.Request, at netip.AddrPort) (result visit.Result, _ error) {
 	switch r.Protocol {
-	case PostgreSQL:
-		return nil, askPostgreSQL(ctx, r.Port)
-	case MySQL:
-		return nil, askMySQL(ctx, r.Port)
+	case visit.PostgreSQL:
+		return result, askPostgreSQL(ctx, r.Port)
+	case visit.MySQL:
+		return result, askMySQL(ctx, r.Port)
 	}
 	root := r
 	root.Path = ""
 	site, err := url.Parse(root.URL(at.Addr()))
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	page, err := pagecheck.Site{URL: site, Address: at.String(), UserAgent: "systole-check"}.Visit(ctx, r.Path)
-	if page.Certificate == nil || r.Protocol != HTTPS {
-		return nil, err
+	result.Status, result.RetryAfter = page.Status, page.HasRetryAfter()
+	result.FromApplication = page.Header.Get("Set-Cookie") != "" || page.Header.Get("X-Powered-By") != ""
+	if away, err := url.Parse(page.Location); err == nil && page.Status/100 == 3 {
+		result.RedirectsTo = strings.ToLower(away.Hostname())
 	}
-	return describe(slices.Insert(page.Issuers, 0, page.Certificate)), err
+	if page.Certificate != nil && r.Protocol == visit.HTTPS {
+		result.Certificate = describe(slices.Insert(page.Issuers, 0, page.Certificate))
+	}
+	return result, err
+}
+
+// isHangUp reports whether a server has ended the connection or the TLS handshake instead of answering.
+func isHangUp(err error) bool {
+	network, isNetwork := errors.AsType[*net.OpError](err)
+	isAlert := isNetwork && network.Op == "remote error"
+	return isAlert || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"systole/agents/internal/nstest"
+	"systole/resources/visit"
 )
 
 // The first thread must never enter the far namespace, because /proc/self follows it.
@@ -67,7 +68,7 @@ func TestKnockGoesThroughTheDirector(t *testing.T) {
 }
 
 func TestKnockIsComparedOnlyAsAConnection(t *testing.T) {
-	before := Answer{Port: 443, Status: 200, Certificate: &Certificate{}}
+	before := Answer{Port: 443, Status: 200, Certificate: &visit.Certificate{}}
 	if worse := (Answer{Port: 443, IsKnock: true}).Regression(before, "a"); worse != "" {
 		t.Error(worse)
 	}

@@ -24,14 +24,29 @@ type Ports struct {
 // AnswersOthers watches an address of this machine for a while. It reports whether one of some ports has accepted a
 // connection from another host, or has sent a datagram to one.
 func AnswersOthers(ctx context.Context, address netip.Addr, ports Ports, span time.Duration) (bool, error) {
-	packets, err := capture(answersFrom(address, ports))
+	const synAck = 0x12
+	return seesPackets(ctx, address, answersFrom(address, ports, synAck), 1, span)
+}
+
+// IsCrowded watches a TCP port of this machine for up to a second. It reports whether the server sends several answers to other
+// hosts in that time, on new connections or on old ones.
+func IsCrowded(ctx context.Context, at netip.AddrPort) (bool, error) {
+	const push, several = 0x08, 4
+	return seesPackets(ctx, at.Addr(), answersFrom(at.Addr(), Ports{TCP: []uint16{at.Port()}}, push), several, time.Second)
+}
+
+// seesPackets reports whether count packets pass a filter within span.
+func seesPackets(ctx context.Context, address netip.Addr, filter []bpf.Instruction, count int, span time.Duration) (bool, error) {
+	packets, err := capture(filter)
 	if err != nil {
 		return false, fmt.Errorf("watch %s: %w", address, err)
 	}
 	defer packets.Close()
 	defer context.AfterFunc(ctx, func() { packets.Close() })()
 	_ = packets.SetReadDeadline(time.Now().Add(span)) // if this fails, the read fails too
-	_, err = packets.Read(make([]byte, 1))
+	for ; count > 0 && err == nil; count-- {
+		_, err = packets.Read(make([]byte, 1))
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return false, nil
 	}
@@ -66,9 +81,9 @@ func capture(filter []bpf.Instruction) (*os.File, error) {
 // The verdicts of a filter.
 var accept, drop = bpf.RetConstant{Val: 1}, bpf.RetConstant{Val: 0}
 
-// answersFrom returns the filter for the SYN-ACKs and the datagrams that leave some ports of an address.
-func answersFrom(address netip.Addr, ports Ports) []bpf.Instruction {
-	const flagsAt, synAck = 13, 0x12
+// answersFrom returns the filter for the datagrams, and the TCP segments with some flags, that leave some ports of an address.
+func answersFrom(address netip.Addr, ports Ports, flags uint32) []bpf.Instruction {
+	const flagsAt = 13
 	etherType, protocolAt, sourceAt := uint32(unix.ETH_P_IP), uint32(9), uint32(12)
 	var skipHeader bpf.Instruction = bpf.LoadMemShift{}
 	if address.Is6() {
@@ -93,8 +108,8 @@ func answersFrom(address netip.Addr, ports Ports) []bpf.Instruction {
 		},
 		datagrams,
 		require(bpf.JumpEqual, unix.IPPROTO_TCP, protocol),
-		require(bpf.JumpEqual, synAck,
-			bpf.LoadIndirect{Off: flagsAt, Size: 1}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: synAck}),
+		require(bpf.JumpEqual, flags,
+			bpf.LoadIndirect{Off: flagsAt, Size: 1}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: flags}),
 		acceptFrom(ports.TCP))
 }
 

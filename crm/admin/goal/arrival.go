@@ -40,7 +40,7 @@ type MoveWatch struct {
 	before *status.Status
 	// services are the primitives that the move starts, and that were in service.
 	services []string
-	// addresses has the client check of each virtual IP among them that had no fault.
+	// addresses has the client check of each virtual IP among them that served something.
 	addresses map[string]readiness.Finding
 }
 
@@ -53,13 +53,13 @@ func WatchMove(ctx context.Context, src *source.Source, before *cib.Element, mov
 			w.services = append(w.services, p.id)
 		}
 	}
-	w.addresses = soundAddresses(ctx, src, w.services)
+	w.addresses = servingAddresses(ctx, src, w.services)
 	return w
 }
 
-// soundAddresses returns, by resource ID, the client checks that have a result and no fault. It is empty if the daemon
-// cannot be asked; the move is then judged by the resources' monitors alone.
-func soundAddresses(ctx context.Context, src *source.Source, resources []string) map[string]readiness.Finding {
+// servingAddresses returns, by resource ID, the client checks that have no fault, or have found a page that works.
+// It is empty if the daemon cannot be asked; the move is then judged by the resources' monitors alone.
+func servingAddresses(ctx context.Context, src *source.Source, resources []string) map[string]readiness.Finding {
 	findings, _ := clientChecks(ctx, src, standby.ServedRequest{Resources: resources})
 	// The last finding for a service that has only just started or recovered does not show yet that it works.
 	if slices.ContainsFunc(findings, func(f readiness.Finding) bool { return !reachedServer(f) }) {
@@ -70,13 +70,23 @@ func soundAddresses(ctx context.Context, src *source.Source, resources []string)
 	}
 	sound := map[string]readiness.Finding{}
 	for _, f := range findings {
-		if f.IsSound() {
+		if f.IsSound() || servesPage(f) {
 			sound[f.Resource] = f
 		} else if f.Verdict.Concludes() { // a fresh fault overrules the earlier finding
 			delete(sound, f.Resource)
 		}
 	}
 	return sound
+}
+
+// servesPage reports whether a client check has found that some page works, whatever the others do.
+func servesPage(f readiness.Finding) bool {
+	for page, state := range f.Pages {
+		if state == readiness.PageServed && strings.Contains(page, "://") {
+			return true
+		}
+	}
+	return false
 }
 
 // reachedServer reports whether a client check has got through to a server, and has found no fault.
@@ -213,10 +223,13 @@ func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *
 		return "", source.Message(err)
 	}
 	for _, f := range findings {
-		if _, faulty := f.Problem(); faulty {
+		before := w.addresses[f.Resource]
+		_, isFaulty := f.Problem()
+		// A page that was broken before the move is no reason to undo it, and hides no other page.
+		if lost, _ := readiness.ComparePages(before.Pages, f.Pages); isFaulty && (before.IsSound() || lost != nil) {
 			return fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail), ""
 		}
-		provesLessThanBefore := reachedServer(w.addresses[f.Resource]) && !reachedServer(f)
+		provesLessThanBefore := reachedServer(before) && !reachedServer(f) || isFaulty && lacksResult(before.Pages, f.Pages)
 		isInconclusive := !f.Verdict.Concludes() || provesLessThanBefore
 		if isInconclusive && unknown == "" {
 			unknown = f.String()
@@ -228,6 +241,17 @@ func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *
 		unknown = unreported[0] + " or a resource behind it is not running normally"
 	}
 	return "", unknown
+}
+
+// lacksResult reports whether a page that was served before has no result now, as while its server may still be starting.
+// Release 1.5.0 reports no pages at all.
+func lacksResult(before, now readiness.PageStates) bool {
+	for page, state := range before {
+		if state == readiness.PageServed && now != nil && now[page] == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // wasStopped reports whether somebody has stopped or deleted one of the services since the move began.

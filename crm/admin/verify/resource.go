@@ -56,7 +56,7 @@ func (c *checker) sameFiles(r effective.Resource) {
 
 func (c *checker) clientPorts(r effective.Resource) {
 	for _, list := range c.view.Possible(r.Meta)[readiness.ClientPage] {
-		if _, err := readiness.ParsePages(list); err != nil {
+		if _, _, err := readiness.ParsePages(list); err != nil {
 			c.add(cib.Warning, r.ID, "%s: %v", readiness.ClientPage, err)
 		}
 	}

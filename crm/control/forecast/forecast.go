@@ -162,8 +162,10 @@ const (
 
 	DeviceUntested Reason = "fence-device-untested" // Subject
 
-	TooLarge  Reason = "too-large" // the loss was not simulated
-	Unchecked Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
+	// PagesUnchecked means that the sites of the address Subject cannot be requested on the standby Node.
+	PagesUnchecked Reason = "pages-unchecked"
+	TooLarge       Reason = "too-large" // the loss was not simulated
+	Unchecked      Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
 )
 
 // Verdict is that of a service with this reason.
@@ -181,7 +183,7 @@ func (r Reason) Verdict() Verdict {
 		return Manual
 	case NotReady, Held, LeftBehind, FilesDiffer, Degraded, TieBreaker, NodeFault, Retried, DrillFailed:
 		return AtRisk
-	case TooLarge, Unchecked:
+	case TooLarge, Unchecked, PagesUnchecked:
 		return Unknown
 	}
 	return Blocked

@@ -51,6 +51,18 @@ func (f Forecast) Without(resource, node string) Forecast {
 	return f
 }
 
+// WithoutPages returns the forecast given that some sites of a virtual IP cannot be requested on a standby.
+func (f Forecast) WithoutPages(vip, standby string) Forecast {
+	f.Services = slices.Clone(f.Services)
+	for i := range f.Services {
+		if s := &f.Services[i]; s.Verdict == Ready && s.To == standby && s.involves(vip) {
+			s.Cause = Cause{Reason: PagesUnchecked, Subject: vip, Node: standby}
+			s.Verdict = s.Cause.Reason.Verdict()
+		}
+	}
+	return f
+}
+
 // expectsFailover reports whether the forecast is that the failover works.
 func (s Service) expectsFailover() bool {
 	return slices.Contains([]Verdict{Ready, Untested, Manual}, s.Verdict)

@@ -60,6 +60,7 @@ var wordings = map[Reason]wording{
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
 
 	DeviceUntested: {clause: `SUBJECT has never fenced; try "crm cluster drill --fence"`},
+	PagesUnchecked: {clause: "some sites cannot be requested on NODE"},
 	FollowsPrimary: {clause: "goes wherever its check passes"},
 }
 

@@ -30,7 +30,7 @@ var testedElsewhere = map[string]string{
 	"node-action-limit":        "crm/control/controller.TestBurstIsBounded",
 	"OCF_CHECK_LEVEL":          "crm/node.TestOptionsTakeEffect",
 	"supplementary":            "crm/control/forecast.TestSupplementNeedNotFailOver",
-	"client-page":              "crm/service/standby.TestRequestsAt",
+	"client-page":              "crm/readiness/pages.TestPagesAt",
 	"client-ports":             "crm/readiness.TestVirtualIPs",
 	"same-files":               "crm/readiness.TestPlannedChecks",
 	"shutdown-escalation":      "crm/node.TestShutdownEscalation",

@@ -15,7 +15,6 @@ import (
 	"systole/crm/control/drill"
 	"systole/crm/planning/status"
 	"systole/crm/readiness"
-	"systole/resources/servers"
 )
 
 // This file checks that clients are served after each move of a drill, by comparing the answers of the virtual IPs
@@ -24,7 +23,7 @@ import (
 // Clients has nodes probe virtual IPs as a client would; standby.Checker implements it.
 type Clients interface {
 	AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error)
-	TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error)
+	PagePorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error)
 	Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error)
 }
 
@@ -69,12 +68,12 @@ func (r *run) recordBaseline(ctx context.Context, to drill.Services) {
 	}
 }
 
-// pages returns the working front pages of an address. It also tries HTTP on the ports of unknown servers.
+// pages returns the working front pages of an address.
 func (r *run) pages(ctx context.Context, f readiness.VirtualIP) []client.Answer {
-	ports, _ := r.Clients.TCPPorts(ctx, f)
+	ports, _ := r.Clients.PagePorts(ctx, f)
 	var questions []client.Question
 	for _, p := range ports {
-		if !p.Forwarded && (p.Server == servers.Web || p.Server == "") {
+		if !p.Forwarded {
 			questions = append(questions, client.Question{Port: p.Number, HTTP: true})
 		}
 	}

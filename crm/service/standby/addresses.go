@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"reflect"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -13,12 +13,14 @@ import (
 
 	"systole/agents/support/client"
 	"systole/agents/support/footprint"
+	"systole/crm/consensus/command"
 	"systole/crm/readiness"
-	"systole/crm/service/standby/usage"
+	"systole/crm/readiness/pages"
+	"systole/crm/view/lists"
 )
 
-// This file checks the virtual IPs that this node holds: whether clients get answers, whether another machine answers too, and
-// whether the standbys would serve. Another node, the prober, plays the client. Package readiness judges the results.
+// This file surveys the virtual IPs that this node holds: whether their ports answer, and whether another machine answers too.
+// Another node, the prober, plays the client. The results go to each address's watcher, which requests the pages and judges.
 
 const (
 	// parallelAddresses bounds the connections of a node with many addresses.
@@ -29,25 +31,19 @@ const (
 	retryDelay = 500 * time.Millisecond
 )
 
-// localAddress is a virtual IP of this node, with what has been learned since it has arrived.
+// routeMakers are the agents that may add or remove a default route as part of a service.
+var routeMakers = []string{"Route", "notify", "script"}
+
+// localAddress is a virtual IP of this node, with what its surveys have shown since it has arrived.
 type localAddress struct {
 	*Checker
 	readiness.Address
+	watcher *watcher
 	arrived time.Time        // when this node began to check it
 	ports   []readiness.Port // the client ports of the last inspection, with their history
 	// polledPorts are the working TCP ports, which get a handshake between the full inspections.
 	polledPorts []readiness.Port
-	seen        []readiness.Observation // of the last inspection
-	// offer is what the servers' configuration says. nextOffer is not nil while that is being read.
-	offer      usage.Offer
-	nextOffer  chan *usage.Offer
-	visits     []*visit
-	host       readiness.Host
-	standbys   map[string]standbyState // by node
-	hasChanged bool                    // the Address has, since the last inspection
-	hasWorked  bool                    // it has served at some time since it arrived
-	// failsWhileStarting is true if the last inspection has found a fault, but the server may not have been up yet.
-	failsWhileStarting bool
+	survey      pages.Survey // of the last inspection
 	// firstAnswers has the MAC addresses of other machines that answered the first query for the address; nil before that.
 	firstAnswers []string
 }
@@ -56,23 +52,12 @@ type localAddress struct {
 func (c *Checker) addressRound(ctx context.Context, why trigger) {
 	current, titles := map[string]*localAddress{}, map[checkID]string{}
 	var all []*localAddress
-	for _, a := range c.layout().addresses {
-		if a.Node != c.cfg.Node {
-			continue
-		}
+	for _, a := range lists.Filter(c.layout().addresses, func(a readiness.Address) bool { return a.Node == c.cfg.Node }) {
 		h := c.addresses[a.Resource]
 		if h == nil || clientConfig(h.Address) != clientConfig(a) {
 			h = &localAddress{Checker: c, arrived: time.Now(), ports: c.takeHandover(a)}
 		}
-		if !reflect.DeepEqual(h.Address, a) {
-			for _, s := range a.Standbys {
-				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s) // if so, check that standby again
-				c.results.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
-			}
-			h.Address, h.polledPorts, h.hasChanged = a, nil, true
-		}
-		current[a.Resource] = h
-		all = append(all, h)
+		h.Address, current[a.Resource], all = a, h, append(all, h)
 		for _, id := range h.checks() {
 			titles[id] = a.Title
 		}
@@ -81,12 +66,23 @@ func (c *Checker) addressRound(ctx context.Context, why trigger) {
 		if current[resource] == nil { // keep the history of its ports: the address may only be restarting
 			c.saveHandover(standbyRequest{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
 		}
+		if current[resource] != h {
+			h.watcher.stop()
+		}
 	}
 	c.addresses = current
-	if len(c.layout().services) > 0 { // an empty CIB may only not have been read yet
-		c.forgetDeletedAddresses()
-	}
+	c.forgetDeletedAddresses()
 	c.assign(addressChecks, titles)
+	watchers := map[string]*watcher{}
+	for _, h := range all {
+		if h.watcher == nil {
+			h.watcher = c.newWatcher(ctx, h.Address)
+		}
+		watchers[h.Resource] = h.watcher
+	}
+	c.mu.Lock()
+	c.watchers = watchers
+	c.mu.Unlock()
 	for some := range slices.Chunk(all, parallelAddresses) {
 		var running sync.WaitGroup
 		for _, h := range some {
@@ -98,10 +94,13 @@ func (c *Checker) addressRound(ctx context.Context, why trigger) {
 
 // forgetDeletedAddresses drops the history of the resources that are no longer configured.
 func (c *Checker) forgetDeletedAddresses() {
-	services := c.layout().services
+	l := c.layout()
+	if hasBeenRead := command.RecordOf(l.doc, c.cfg.Node).Online; !hasBeenRead {
+		return
+	}
 	c.history.update(func(h *history) {
-		maps.DeleteFunc(h.Addresses, func(resource string, _ addressHistory) bool {
-			return !slices.ContainsFunc(services, func(s readiness.Outline) bool { return slices.Contains(s.Resources, resource) })
+		maps.DeleteFunc(h.Addresses, func(resource string, _ pages.History) bool {
+			return !slices.ContainsFunc(l.services, func(s readiness.Outline) bool { return slices.Contains(s.Resources, resource) })
 		})
 	})
 }
@@ -126,21 +125,26 @@ func (h *localAddress) checks() []checkID {
 	return append(ids, h.id(readiness.Reachable, ""), h.id(readiness.Certificate, ""))
 }
 
-// round runs all checks if one is due. Otherwise a recheck sends TCP handshakes and a few requests. If a handshake fails, all
-// checks run at once; if a request does, they run with the next recheck.
+// round inspects the address if that is due. Otherwise a recheck only sends TCP handshakes, and inspects if one fails.
 func (h *localAddress) round(ctx context.Context, why trigger) {
+	h.watcher.observe(nil) // it may have been paused
+	isWanted := h.watcher.needsInspection.Swap(false)
+	if h.watcher.needsFreshResults.Swap(false) || why == userRequest {
+		isWanted = true
+		h.watcher.observe(pages.Demand{ByUser: why == userRequest})
+	}
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.results.get(id).isDue(why) })
 	isNew := time.Since(h.arrived) < confirmAfter
-	mayStillStart := isNew && (h.polledPorts == nil || h.visits != nil && h.recheckVisits() == nil)
+	mayStillStart := isNew && h.results.get(h.id(readiness.Reachable, "")).finding.Verdict == readiness.NotChecked
 	switch {
-	case isDue:
+	case isDue, isWanted:
 		h.inspect(ctx, why)
 	case why != recheck, h.SkipReason() != "":
-	case mayStillStart, h.hasChanged, !h.stillAnswers(ctx), h.checkRoute(ctx) != h.host.LacksRoute:
+	case mayStillStart, !h.stillAnswers(ctx), h.hasRoute(ctx, h.Address.Address) != h.survey.HasRoute:
 		h.inspect(ctx, why)
-	case h.polledPorts != nil && h.send(ctx, h.recheckVisits()) == nil && ctx.Err() == nil:
-		h.results.record(h.judge(), why)
-		h.results.record(h.judgeCertificates(), why)
+	case h.polledPorts != nil:
+		h.survey.Offer = h.offerOf(ctx, h.Address, h.ports)
+		h.watcher.observe(h.survey)
 	}
 }
 
@@ -152,73 +156,51 @@ func (h *localAddress) stillAnswers(ctx context.Context) bool {
 	return err == nil && !got.OnNIC && !slices.ContainsFunc(got.Replies, readiness.Reply.Failed)
 }
 
-// inspect runs all checks of the address, and records their findings.
+// inspect surveys this node and the standbys.
 func (h *localAddress) inspect(ctx context.Context, why trigger) {
-	// A service that fails may restart or move again and again. Its outage gets one warm-up in all.
-	isLongOutage := h.recall().unservedFor() >= warmUp
-	mayBeStarting := why != userRequest && !h.hasWorked && time.Since(h.arrived) < warmUp && !isLongOutage
-	failedWhileStarting := h.failsWhileStarting || isLongOutage && !h.hasWorked
-	record := func(f readiness.Finding) {
-		if _, faulty := f.Problem(); f.Check == readiness.Reachable {
-			h.hasWorked = h.hasWorked || f.Verdict == readiness.Passed
-			if f.Verdict != readiness.Unanswered {
-				isUnserved := f.Verdict == readiness.Faulty || h.hasFailingVisit()
-				h.remember(func(past *addressHistory) { past.noteResult(!isUnserved) })
-			}
-			h.failsWhileStarting = faulty && mayBeStarting && !f.Confirmed
-			if h.failsWhileStarting {
-				f = f.With(readiness.Unanswered, "its server may still be starting: "+f.Detail)
-			} else if failedWhileStarting && !mayBeStarting { // the fault has lasted for the whole warm-up
-				f.Confirmed = true
-			}
-		}
-		if ctx.Err() == nil {
-			h.results.record(f, why)
-		}
+	if duplicates := h.checkDuplicates(ctx); ctx.Err() == nil {
+		h.results.record(duplicates, why)
 	}
-	record(h.checkDuplicates(ctx))
 	if h.SkipReason() != "" {
 		return
 	}
 	seen, err := h.observe(ctx)
 	if err != nil {
-		record(readiness.Finding{Key: h.id(readiness.Reachable, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
+		h.watcher.observe(pages.Survey{Error: err.Error()})
 		return
 	}
-	h.seen, h.ports, h.polledPorts, h.hasChanged = seen, nil, nil, false
+	h.ports, h.polledPorts = nil, nil
 	for _, one := range seen {
 		h.ports = append(h.ports, one.Port)
 		if !one.UDP && !one.Remote.Failed() && h.Serves(one) {
 			h.polledPorts = append(h.polledPorts, one.Port)
 		}
 	}
-	h.refreshOffer(ctx, h.ports)
-	h.planVisits()
-	if err := h.send(ctx, h.inspectionVisits(why)); err != nil {
-		record(readiness.Finding{Key: h.id(readiness.Reachable, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
-		return
-	}
-	h.inspectHost(ctx)
-	record(h.judge()) // record now, as a standby may be slow; what that shows is added below
-	record(h.judgeCertificates())
-	h.inspectStandbys(ctx, record)
-	record(h.judge())
-	h.steer(ctx)
-}
-
-// judge returns the [readiness.Reachable] finding from the last results.
-func (h *localAddress) judge() readiness.Finding {
-	return h.JudgeHost(h.Judge(h.withVisits(), h.openStandby()), h.host)
-}
-
-// openStandby returns a standby whose client ports have passed their last check; "" if there is none.
-func (h *localAddress) openStandby() string {
+	h.surveyHolder(ctx, seen)
+	var running sync.WaitGroup
 	for _, s := range h.Standbys {
-		if h.results.get(h.id(readiness.Ports, s.Node)).finding.Verdict == readiness.Passed {
-			return s.Node
-		}
+		running.Go(func() { h.watcher.observe(h.surveyStandby(ctx, s)) })
 	}
-	return ""
+	running.Wait()
+}
+
+// surveyHolder completes the survey of this node, given what has been seen of its ports.
+func (h *localAddress) surveyHolder(ctx context.Context, seen []readiness.Observation) {
+	s := pages.Survey{Ports: seen, Offer: h.offerOf(ctx, h.Address, h.ports), Own: ownAddress(ctx, h.Address.Address),
+		HasRoute: h.hasRoute(ctx, h.Address.Address), RoutesMayChange: h.layout().makesRoutes}
+	_, past, _ := h.watcher.snapshot()
+	mayLackRoute, mayBeClosed := past.Routed && !s.HasRoute && !s.RoutesMayChange, h.Prober == "" && past.Closed[h.Node] != ""
+	if mayLackRoute || mayBeClosed { // only a real client can refute these
+		isUsed := func(p readiness.Port) bool { return p.Certainty >= readiness.Likely && h.hasClients(ctx, p) }
+		s.HasClients = h.survey.HasClients && h.survey.HasRoute == s.HasRoute || slices.ContainsFunc(h.ports, isUsed)
+	}
+	h.survey = s
+	h.watcher.observe(s)
+}
+
+// hasRoute reports whether this node has a default route for an address, with a router that answers.
+func (c *Checker) hasRoute(ctx context.Context, address netip.Addr) bool {
+	return footprint.HasDefaultRoute(address) && (c.cfg.SilentGateways == nil || !c.cfg.SilentGateways(ctx, address))
 }
 
 // checkDuplicates asks the network whether another machine answers for the address. It sends nothing while another node

@@ -133,18 +133,25 @@ func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([
 }
 
 // addressFindings reruns the checks of the given addresses only, because the server behind another one may hang.
-func (c *Checker) addressFindings(ctx context.Context, resources []string) (all []readiness.Finding, _ error) {
+func (c *Checker) addressFindings(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)
-	isAsked := func(e *entry) bool {
-		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
+	for _, w := range c.watchersOf(resources) { // an address without a watcher is new, and is inspected anyway
+		w.needsFreshResults.Store(true)
 	}
-	c.results.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) }) // makes these checks due
 	select {
 	case <-requestRound(c.requests[addressChecks], cibChanged):
 	case <-ctx.Done():
 	}
+	c.awaitPages(ctx, resources)
+	return c.lastAddressFindings(resources), ctx.Err()
+}
+
+func (c *Checker) lastAddressFindings(resources []string) (all []readiness.Finding) {
+	isAsked := func(e *entry) bool {
+		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
+	}
 	for _, e := range c.results.matching(isAsked) {
 		all = append(all, e.finding)
 	}
-	return all, ctx.Err()
+	return all
 }

@@ -18,11 +18,12 @@ import (
 const MoveAdminPath = AdminPath + "/move"
 
 // moveCheckTimeout bounds the checks of one node, because the move may be urgent. Each caller up the chain waits a second more.
+// Only a target that is slow to answer what the holder serves gets longer.
 const moveCheckTimeout = 5 * time.Second
 
 // Blockers asks the daemon for the reasons not to carry out a move now.
 func Blockers(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Blocker, err error) {
-	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+tryTimeout+3*time.Second)
 	defer cancel()
 	err = c.Do(ctx, http.MethodPost, MoveAdminPath, m, &all)
 	return all, err
@@ -42,16 +43,31 @@ func (c *Checker) MoveHandler() http.Handler {
 
 // blockers collects the blockers from all nodes of a move.
 func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Blocker {
-	ctx, cancel := context.WithTimeout(ctx, moveCheckTimeout+time.Second)
+	quick, cancel := context.WithTimeout(ctx, moveCheckTimeout+time.Second)
 	defer cancel()
 	workers := c.cfg.Workers()
 	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
 	var all []readiness.Blocker
-	for _, reply := range moveRoute.Local(c.cfg.Node, c.localBlockers).AskAll(ctx, c.cfg.Peers, nodes, m) {
+	var waiting []string
+	for _, reply := range moveRoute.Local(c.cfg.Node, c.localBlockers).AskAll(quick, c.cfg.Peers, nodes, m) {
 		if reply.Err != nil {
 			reply.Answer = c.lastKnownBlockers(m, reply.Node, reply.Err.Error())
 		}
+		if slices.ContainsFunc(reply.Answer, func(b readiness.Blocker) bool { return b.AwaitsPages }) {
+			waiting = append(waiting, reply.Node)
+		}
 		all = append(all, reply.Answer...)
+	}
+	if slices.ContainsFunc(all, func(b readiness.Blocker) bool { return b.Weight == readiness.Fatal }) {
+		return all
+	}
+	slow, cancel := context.WithTimeout(ctx, tryTimeout+time.Second)
+	defer cancel()
+	for _, reply := range pagesRoute.Local(c.cfg.Node, c.slowPageBlockers).AskAll(slow, c.cfg.Peers, waiting, m) {
+		if reply.Err == nil {
+			all = slices.DeleteFunc(all, func(b readiness.Blocker) bool { return b.AwaitsPages || slices.Contains(reply.Answer, b) })
+			all = append(all, reply.Answer...)
+		}
 	}
 	return all
 }
@@ -93,29 +109,22 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
-// portBlockers reports the targets that may turn clients away. That is certain only if a target's server has just
-// failed what this node's has passed. A port that seems closed may be open for the virtual IP.
-func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) (all []readiness.Blocker) {
+// portBlockers checks the addresses that leave this node, and reports the targets that may turn their clients away.
+func (c *Checker) portBlockers(ctx context.Context, m readiness.Move) []readiness.Blocker {
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
 	began := time.Now()
-	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // after an error some are the previous findings
-	for _, f := range findings {
-		p, faulty := f.Problem()
-		if !faulty || f.Check != readiness.Ports || !slices.Contains(m.Starts[f.Peer], f.Resource) {
-			continue
-		}
-		servedHere := slices.ContainsFunc(findings, func(own readiness.Finding) bool {
-			return own.Key == readiness.Key{Check: readiness.Reachable, Resource: f.Resource} && own.IsSound()
-		})
-		blocker := readiness.Blocker{Weight: readiness.Harmful, Text: p.Brief()}
-		if f.FailsClients && servedHere && !f.At.Before(began) {
-			blocker.Weight = readiness.Fatal
-		}
-		all = append(all, blocker)
-	}
-	return all
+	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // what has not finished counts with its last finding
+	return m.ClientBlockers(findings, began)
+}
+
+// slowPageBlockers is portBlockers for a move whose target has not answered all requests in time. It waits for the answers.
+func (c *Checker) slowPageBlockers(ctx context.Context, m readiness.Move) ([]readiness.Blocker, error) {
+	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	defer cancel()
+	c.awaitPages(ctx, m.Stops[c.cfg.Node])
+	return m.ClientBlockers(c.lastAddressFindings(m.Stops[c.cfg.Node]), time.Time{}), nil
 }
 
 // blockerWeight returns Fatal if the start is sure to fail. A third-party agent may start successfully although its validation fails.

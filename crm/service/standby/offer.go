@@ -3,59 +3,23 @@ package standby
 import (
 	"context"
 	"slices"
-	"time"
 
 	"systole/crm/readiness"
-	"systole/crm/service/standby/usage"
+	"systole/crm/readiness/pages"
+	"systole/crm/service/standby/samefiles"
 	"systole/resources/servers"
 )
 
-// This file reads the offer of the servers behind a virtual IP: the sites and certificates in their configuration
-// files. The checks need it to know what clients ask for. Web servers that the cluster does not run are included.
+// This file reads the offer of the servers behind a virtual IP: the sites and certificates in their configuration.
+// The checks need it to know what clients ask for. Web servers that the cluster does not run are included.
 
-// offerTimeout keeps a file system that hangs from holding up the requests, which are then needed most.
-const offerTimeout = 2 * time.Second
-
-// refreshOffer rereads the configuration of the servers. If that takes long, the last result stays until it has ended.
-func (h *localAddress) refreshOffer(ctx context.Context, ports []readiness.Port) {
-	if h.nextOffer == nil {
-		h.nextOffer = make(chan *usage.Offer, 1)
-		next, behind := h.nextOffer, h.Behind
-		h.attempts.Go(func() {
-			defer close(next)
-			h.recoverPanic(func() { next <- h.newInspector().offer(ctx, behind, ports) })
-		})
-	}
-	select {
-	case offer := <-h.nextOffer:
-		h.nextOffer = nil
-		if offer != nil {
-			h.offer = *offer
-			if offer.Sites != nil { // otherwise the configuration has gone, but the server may still run
-				h.remember(func(past *addressHistory) { past.setSites(h.Node, offer.Sites) })
-			}
-		}
-	case <-time.After(offerTimeout):
-	}
-}
-
-// offer returns the combined offer of the running servers among resources, and of the web servers that listen at
-// ports. It returns nil if any of it cannot be read now.
-func (in *inspector) offer(ctx context.Context, resources []string, ports []readiness.Port) *usage.Offer {
+// offerOf returns what this node's servers offer at an address; nil if that is not known now.
+func (c *Checker) offerOf(ctx context.Context, a readiness.Address, ports []readiness.Port) *pages.Offer {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	workloads := slices.DeleteFunc(slices.Clone(in.workloads()), func(w readiness.Workload) bool {
-		return !w.Runs || !readiness.IsServer(w.Agent) || !slices.Contains(resources, w.Resource)
-	})
-	for _, p := range ports {
-		server, _ := servers.Lookup(p.Program)
-		isListed := slices.ContainsFunc(workloads, func(w readiness.Workload) bool { return w.Server.Title == server.Title })
-		if server.Kind == servers.Web && !isListed {
-			workloads = append(workloads, readiness.Workload{Server: server, Config: server.Config})
-		}
-	}
-	var all usage.Offer
-	for _, w := range workloads {
+	in := c.newInspector()
+	var all pages.Offer
+	for _, w := range in.serversBehind(a, ports) {
 		server, err := in.machine.Open(ctx, w)
 		if err != nil {
 			return nil
@@ -67,4 +31,30 @@ func (in *inspector) offer(ctx context.Context, resources []string, ports []read
 		all.Sites, all.Certificates = append(all.Sites, one.Sites...), append(all.Certificates, one.Certificates...)
 	}
 	return &all
+}
+
+// serversBehind returns the running servers behind an address, and the web servers that listen at its ports.
+func (in *inspector) serversBehind(a readiness.Address, ports []readiness.Port) []readiness.Workload {
+	workloads := slices.DeleteFunc(slices.Clone(in.workloads()), func(w readiness.Workload) bool {
+		return !w.Runs || !readiness.IsServer(w.Agent) || !slices.Contains(a.Behind, w.Resource)
+	})
+	for _, p := range ports {
+		server, _ := servers.Lookup(p.Program)
+		isListed := slices.ContainsFunc(workloads, func(w readiness.Workload) bool { return w.Server.Title == server.Title })
+		if server.Kind == servers.Web && !isListed {
+			workloads = append(workloads, readiness.Workload{Server: server, Config: server.Config})
+		}
+	}
+	return workloads
+}
+
+// hasSameConfiguration reports whether the servers behind an address are known to have the same configuration on another node.
+func (c *Checker) hasSameConfiguration(ctx context.Context, a readiness.Address, node string) bool {
+	in := c.newInspector()
+	var scope samefiles.Scope
+	for _, w := range in.serversBehind(a, nil) {
+		scope.Patterns = append(scope.Patterns, w.Config...)
+	}
+	found, err := in.Compare(ctx, in.Node, node, scope.In(in.cluster))
+	return scope.Patterns != nil && err == nil && len(found.Differences) == 0
 }

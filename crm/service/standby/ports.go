@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"systole/agents/support/footprint"
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
+	"systole/crm/readiness/pages"
 	"systole/crm/view/lists"
 	"systole/resources/plaintext"
 	"systole/resources/servers"
@@ -52,15 +54,18 @@ const (
 // proxies are programs that listen on behalf of others. The empty name stands for systemd and the kernel.
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
-// TCPPorts returns the TCP client ports of a virtual IP. It asks the node that has the address.
-func (c *Checker) TCPPorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
-	return portsRoute.Local(c.cfg.Node, c.tcpPorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
+// PagePorts returns the client ports of a virtual IP that are known to speak HTTP. It asks the node that has the address.
+func (c *Checker) PagePorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
+	return portsRoute.Local(c.cfg.Node, c.pagePorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
 }
 
-func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Port, error) {
+func (c *Checker) pagePorts(ctx context.Context, resource string) ([]readiness.Port, error) {
 	a, err := c.address(ctx, resource)
 	ports := choosePorts(a, socketsOf(a, c.layout()), virtualServices(a))
-	return slices.DeleteFunc(ports, func(p readiness.Port) bool { return p.UDP }), err
+	watchers := c.watchersOf([]string{resource})
+	return lists.Filter(ports, func(p readiness.Port) bool {
+		return !p.UDP && (p.IsWeb() || watchers != nil && watchers[0].hasPagesAt(p))
+	}), err
 }
 
 // clientPorts returns the client ports of an address that has been on this node for age. During the warm-up, the
@@ -74,7 +79,7 @@ func clientPorts(a readiness.Address, sockets []socket, age time.Duration) []rea
 
 // isBystander reports whether the socket's program is outside the cluster, and is neither a proxy nor a web server.
 func (s socket) isBystander() bool {
-	return s.likelihood == unmanaged && !s.ofProxy && !isWebPort(s.Port)
+	return s.likelihood == unmanaged && !s.ofProxy && !s.IsWeb()
 }
 
 func socketsOf(a readiness.Address, l *layout) (sockets []socket) {
@@ -172,6 +177,27 @@ func asksForPage(spec check.Spec) bool {
 	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
 }
 
+// isRealRequest reports whether a check has the server do something for a client.
+func isRealRequest(spec check.Spec) bool {
+	return !slices.Contains([]check.Kind{"", check.None, check.TCP, check.Alive, check.Ping, check.File}, spec.Kind)
+}
+
+// withMonitors adds to an address what its health checks say about their ports.
+func withMonitors(a readiness.Address) pages.Address {
+	monitors := map[uint16]pages.Monitor{}
+	for port := range a.Checks {
+		spec := specAt(a, port)
+		host := url.URL{Host: cmp.Or(spec.SNI, spec.Host)}
+		asksThisPort := spec.Port == 0 || spec.Port == port
+		asksDefaultSite := asksForPage(spec) && spec.Path == "/" && spec.Host == ""
+		monitors[port] = pages.Monitor{
+			Host: host.Hostname(), SpeaksHTTP: asksThisPort && asksForPage(spec), SpeaksTLS: asksThisPort && spec.TLS,
+			IsThorough: isRealRequest(spec) && !asksDefaultSite,
+		}
+	}
+	return pages.Address{Address: a, Monitors: monitors}
+}
+
 // checkedPorts returns the client ports that health checks name. It skips an HTTP check for the primary, whose port is
 // likely that of a database manager's API. It also skips port 80 if the check overrides the port, as 80 is only the
 // templates' default.
@@ -215,7 +241,7 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 		if httpsIsNotSetUp := p.Number == 443 && a.AwaitsTLS && !p.Listens; httpsIsNotSetUp {
 			continue
 		}
-		if isWebPort(p) {
+		if p.IsWeb() {
 			p.Server = servers.Web
 		}
 		ports = append(ports, p)
@@ -223,8 +249,6 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 	slices.SortStableFunc(ports, func(a, b readiness.Port) int { return cmp.Compare(a.Number, b.Number) })
 	return ports
 }
-
-func isWebPort(p readiness.Port) bool { return p.Number == 80 || p.Number == 443 }
 
 func samePort(p readiness.Port) func(readiness.Port) bool {
 	return func(q readiness.Port) bool { return p.Number == q.Number && p.UDP == q.UDP }
@@ -261,7 +285,7 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 			continue
 		}
 		isKnownServer := s.Server != "" && s.Server != servers.Other
-		if s.likelihood > unmanaged || isWebPort(s.Port) || s.isDNSService(likeliest) || isKnownServer {
+		if s.likelihood > unmanaged || s.IsWeb() || s.isDNSService(likeliest) || isKnownServer {
 			s.Certainty = readiness.Likely
 		}
 		ports = append(ports, s.Port)
@@ -280,7 +304,7 @@ func (s socket) isClientPort(likeliest likelihood) bool {
 		return true
 	case s.UDP: // an NTP server, for example, binds every address
 		return false
-	case isWebPort(s.Port): // a web server outside the cluster is probably a reverse proxy
+	case s.IsWeb(): // a web server outside the cluster is probably a reverse proxy
 		return true
 	}
 	return s.likelihood == likeliest
@@ -313,7 +337,7 @@ func withHistory(before, now []readiness.Port) []readiness.Port {
 // replaces reports whether a current port takes the place of one that has vanished. It must be at least as certain.
 // Only a new port replaces a web port: 443 does not replace a dead 80 if both were open before.
 func replaces(current, vanished readiness.Port, before []readiness.Port) bool {
-	if isWebPort(vanished) && slices.ContainsFunc(before, samePort(current)) {
+	if vanished.IsWeb() && slices.ContainsFunc(before, samePort(current)) {
 		return false
 	}
 	return current.Certainty >= vanished.Certainty

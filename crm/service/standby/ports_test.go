@@ -232,7 +232,6 @@ func TestThirdNodeCountsAsAClient(t *testing.T) {
 	h.Prober, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
 	o := readiness.Observation{Port: readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true, Forwarded: true}}
 	o.Remote.Outcome = readiness.Dropped
-	o.Monitored = true
 	h.examine(t.Context(), &o)
 	if got := h.Judge([]readiness.Observation{o}, ""); got.Verdict != readiness.Noted {
 		t.Errorf("got %s (%s), want a note", got.Verdict, got.Detail)
@@ -247,10 +246,12 @@ func TestOnlyTheAskedAddressIsInspected(t *testing.T) {
 	c.results.assign("a", addressChecks.has, map[checkID]string{id("asked"): "asked", id("frozen"): "frozen"}, nil)
 	c.results.record(readiness.Finding{Key: id("asked").Key, Verdict: readiness.Passed}, routine)
 	c.results.record(readiness.Finding{Key: id("frozen").Key, Verdict: readiness.Unreached}, routine)
+	c.watchers = map[string]*watcher{"asked": {ctx: t.Context()}, "frozen": {ctx: t.Context()}}
+	c.watchers["asked"].last.IsSettled = true
 	go func() {
 		r := <-c.requests[addressChecks]
 		defer close(r.done)
-		if !c.results.get(id("asked")).isDue(r.trigger) || c.results.get(id("frozen")).isDue(r.trigger) {
+		if !c.watchers["asked"].needsFreshResults.Load() || c.watchers["frozen"].needsFreshResults.Load() || c.results.get(id("frozen")).isDue(r.trigger) {
 			t.Error("the round does not inspect just the address that was asked for")
 		}
 	}()

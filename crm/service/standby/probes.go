@@ -17,6 +17,7 @@ import (
 	"systole/agents/support/footprint"
 	"systole/agents/support/netquery"
 	"systole/crm/readiness"
+	"systole/crm/readiness/pages"
 )
 
 // This file has the probes that a node sends on behalf of the node that holds a virtual IP (the holder). Each request names a
@@ -170,6 +171,8 @@ type standbyRequest struct {
 	// Config is the [clientConfig] for which the Ports are valid.
 	Config string
 	Ports  []readiness.Port
+	// WantsOffer is true if the servers behind the address run on the standby.
+	WantsOffer bool `json:",omitempty"`
 }
 
 // standbyResponse is what the standby sees itself. The holder adds the replies, by probing the standby's address Own.
@@ -177,6 +180,7 @@ type standbyResponse struct {
 	Own     netip.Addr
 	Limited bool // the standby's firewall limits the rate of connections
 	Ports   []readiness.StandbyObservation
+	Offer   *pages.Offer `json:",omitempty"`
 }
 
 // describeStandby answers a standbyRequest.
@@ -201,6 +205,9 @@ func (c *Checker) describeStandby(ctx context.Context, req standbyRequest) (stan
 			}
 		}
 		here.Ports = append(here.Ports, o)
+	}
+	if req.WantsOffer {
+		here.Offer = c.offerOf(ctx, a, choosePorts(a, socketsOf(a, c.layout()), nil))
 	}
 	return here, nil
 }

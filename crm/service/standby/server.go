@@ -33,6 +33,7 @@ var (
 	controlRoute    = rpc.Route[string, resources.Code]{Path: checkPath + "/control"}
 	needsRoute      = rpc.Route[struct{}, map[string]needs]{Path: checkPath + "/needs"}
 	moveRoute       = rpc.Route[readiness.Move, []readiness.Blocker]{Path: checkPath + "/move"}
+	pagesRoute      = rpc.Route[readiness.Move, []readiness.Blocker]{Path: checkPath + "/move/pages"}
 	usageRoute      = rpc.Route[string, usage.Usage]{Path: checkPath + "/ask/usage"}
 	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
 	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
@@ -130,9 +131,10 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 	controlRoute.Mount(mux, c.validateForPeer)
 	needsRoute.Mount(mux, c.needs)
 	moveRoute.Mount(mux, c.localBlockers)
+	pagesRoute.Mount(mux, c.slowPageBlockers)
 	usageRoute.Mount(mux, c.usage)
 	skewRoute.Mount(mux, c.packageSkew)
-	portsRoute.Mount(mux, c.tcpPorts)
+	portsRoute.Mount(mux, c.pagePorts)
 	visitRoute.Mount(mux, c.visit)
 	tryRoute.Mount(mux, c.try)
 	openRoute.Mount(mux, openCommand)
@@ -166,6 +168,7 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 		case <-ctx.Done():
 		}
 	}
+	c.awaitPages(ctx, nil)
 	c.results.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
 	r, err := c.report(ctx, struct{}{})
 	for i, f := range r.Findings {

@@ -98,6 +98,7 @@ type Checker struct {
 	mu        sync.Mutex                     // guards the following maps
 	collected map[string][]readiness.Finding // by node
 	handovers map[string]standbyRequest      // by resource
+	watchers  map[string]*watcher            // of the addresses, by resource
 	pacers    map[string]*pacer              // by node
 }
 

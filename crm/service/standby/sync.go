@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"systole/agents/ipvs/connsync"
@@ -13,29 +14,26 @@ import (
 // This file checks that a standby LVS director gets a copy of the connection table. The active director sends test
 // messages to the multicast group of the IPVS sync daemons, and the standby reports whether they arrive.
 
-// checkSync adds the result of that test to ports, the finding about standby s. It skips the test if ports is already a fault.
-func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
+// checkSync returns that group if the messages do not arrive at standby s. It skips the test where no copy is expected.
+func (h *localAddress) checkSync(ctx context.Context, s readiness.Standby) (unsynced netip.AddrPort, _ error) {
 	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
 	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })
-	portsAreFine := ports.Verdict == readiness.Passed || ports.Verdict == readiness.NotChecked
-	if !isForwarded || !syncs || !s.Directs || !portsAreFine {
-		return ports
+	if !isForwarded || !syncs || !s.Directs {
+		return unsynced, nil
 	}
 	socket, err := openSync(table.Master)
 	if err != nil {
-		return ports.With(readiness.Unanswered, err.Error())
+		return unsynced, err
 	}
 	defer socket.Close()
 	go socket.Send(h.Node)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	switch received, err := syncRoute.Local(h.cfg.Node, receivesSync).Ask(ctx, h.cfg.Peers, s.Node, h.Node); {
-	case err != nil:
-		return ports.With(readiness.Unanswered, err.Error())
-	case !received:
-		return ports.WithoutSync(socket.Group)
+	received, err := syncRoute.Local(h.cfg.Node, receivesSync).Ask(ctx, h.cfg.Peers, s.Node, h.Node)
+	if err != nil || received {
+		return unsynced, err
 	}
-	return ports
+	return socket.Group, nil
 }
 
 func receivesSync(_ context.Context, sender string) (bool, error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"systole/crm/readiness"
+	"systole/crm/readiness/pages"
 	"systole/crm/view/lists"
 	"systole/resources/servers"
 )
@@ -12,14 +13,8 @@ import (
 // This file reads a server's sites, certificates and document roots from its configuration. The readiness checks need
 // them to know what clients ask for, and which pages a standby must have.
 
-// Offer is what a server offers to clients, according to its configuration.
-type Offer struct {
-	Sites        []Site
-	Certificates []readiness.Validity
-}
-
 // Offer reads the server's configuration. It leaves out the certificates of which each machine has its own.
-func (s Server) Offer(ctx context.Context) (o Offer, _ error) {
+func (s Server) Offer(ctx context.Context) (o pages.Offer, _ error) {
 	c, err := s.configuration(ctx)
 	for _, path := range c.paths {
 		if found := s.certificate(path); found != nil && !readiness.Covers(perMachine, path) {

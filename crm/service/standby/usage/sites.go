@@ -9,25 +9,16 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"systole/crm/readiness/pages"
 )
 
 // This file reads the sites of nginx and Apache from their configuration. It does no I/O.
 
-// Site is a server block of nginx, or a virtual host of Apache.
-type Site struct {
-	// Name is its first plain host name; "" if it has none.
-	Name    string
-	Listens []Listen
-	// Roots are its document roots.
-	Roots []string
-}
-
-// Listen is where a site takes clients. Addr is the zero value for all addresses.
-type Listen struct {
-	Addr netip.Addr
-	Port uint16
-	TLS  bool
-}
+type (
+	Site   = pages.Site
+	Listen = pages.Listen
+)
 
 // ParseSites returns the sites in one file, in either syntax. Document roots that are outside of any site are
 // returned as a Site without Listens.
@@ -67,7 +58,7 @@ func nginxSites(text string) []Site {
 			if slices.Contains(blocks, "server") {
 				site = &sites[len(sites)-1]
 			}
-			site.addNginxDirective(words[0], words[1:])
+			addNginxDirective(site, words[0], words[1:])
 		case token != ";":
 			words = append(words, strings.Trim(token, `"'`))
 			continue
@@ -85,18 +76,18 @@ func speaksOtherProtocol(blocks []string) bool {
 	return slices.Contains(blocks, "stream") || slices.Contains(blocks, "mail")
 }
 
-func (s *Site) addNginxDirective(name string, args []string) {
+func addNginxDirective(s *Site, name string, args []string) {
 	switch name {
 	case "listen":
 		if !slices.Contains(args, "quic") {
-			s.addListen(args[0], slices.Contains(args, "ssl"))
+			addListen(s, args[0], slices.Contains(args, "ssl"))
 		}
 	case "server_name":
 		for _, host := range args {
-			s.addName(strings.TrimPrefix(host, "."))
+			addName(s, strings.TrimPrefix(host, "."))
 		}
 	case "root":
-		s.addRoot(args[0])
+		addRoot(s, args[0])
 	}
 }
 
@@ -111,26 +102,26 @@ func apacheSites(text string) []Site {
 			sites = append(sites, Site{})
 			site = &sites[len(sites)-1]
 			for at := range strings.FieldsSeq(value) {
-				site.addListen(at, strings.HasSuffix(at, ":443"))
+				addListen(site, at, strings.HasSuffix(at, ":443"))
 			}
 		case "</virtualhost>":
 			site = &sites[0]
 		case "servername": // [scheme://]name[:port]
 			host, _, _ := strings.Cut(value[strings.LastIndex(value, "/")+1:], ":")
-			site.addName(host)
+			addName(site, host)
 		case "sslengine":
 			for i := range site.Listens {
 				site.Listens[i].TLS = strings.EqualFold(value, "on")
 			}
 		case "documentroot":
-			site.addRoot(value)
+			addRoot(site, value)
 		}
 	}
 	return sites
 }
 
 // addListen reads PORT, HOST:PORT or HOST. What is no TCP address gets port 0, at which nothing is ever asked.
-func (s *Site) addListen(at string, secure bool) {
+func addListen(s *Site, at string, secure bool) {
 	host, port, err := net.SplitHostPort(at)
 	if _, numberErr := strconv.Atoi(at); numberErr == nil { // PORT
 		host, port = "*", at
@@ -147,14 +138,14 @@ func (s *Site) addListen(at string, secure bool) {
 	s.Listens = append(s.Listens, l)
 }
 
-func (s *Site) addName(name string) {
+func addName(s *Site, name string) {
 	name = strings.ToLower(name)
 	if s.Name == "" && name != "localhost" && hostName().MatchString(name) {
 		s.Name = name
 	}
 }
 
-func (s *Site) addRoot(dir string) {
+func addRoot(s *Site, dir string) {
 	if filepath.IsAbs(dir) && !strings.Contains(dir, "$") {
 		s.Roots = append(s.Roots, filepath.Clean(dir))
 	}

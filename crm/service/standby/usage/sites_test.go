@@ -34,10 +34,10 @@ func TestParseSites(t *testing.T) {
 	for text, want := range map[string][]Site{
 		nginxText: {
 			{Listens: []Listen{{Port: 80}}, Roots: []string{"/var/www/html"}},
-			{"shop.example.org", []Listen{{netip.MustParseAddr("192.0.2.10"), 443, true}}, []string{"/srv/shop"}},
+			{Name: "shop.example.org", Listens: []Listen{{Addr: netip.MustParseAddr("192.0.2.10"), Port: 443, TLS: true}}, Roots: []string{"/srv/shop"}},
 			{Name: "example.net", Listens: []Listen{{Port: 80}}},
 		},
-		apacheText: {{"www.example.org", []Listen{{Port: 80}, {Addr: netip.MustParseAddr("2001:db8::1"), Port: 8443}}, []string{"/srv/my site"}}},
+		apacheText: {{Name: "www.example.org", Listens: []Listen{{Port: 80}, {Addr: netip.MustParseAddr("2001:db8::1"), Port: 8443}}, Roots: []string{"/srv/my site"}}},
 	} {
 		for _, saved := range []string{text, strings.ReplaceAll(text, "\n", "\r\n")} {
 			if got := ParseSites(saved); !reflect.DeepEqual(got, want) {
