@@ -9,6 +9,7 @@ var metaAttributes = []resources.Parameter{
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
 	text("client-page", "", "For a virtual IP: the paths or URLs, separated by spaces, that must work for clients, or \"none\". "+
+		"Host names after the word \"except\" are left out. "+
 		"By default, they are the front pages of its servers' sites"),
 	text("client-ports", "", "For a virtual IP: the ports, separated by spaces, that must answer clients, or \"none\". "+
 		"By default, they are those of its checks, its director and its servers"),

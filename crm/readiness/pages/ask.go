@@ -52,7 +52,7 @@ func (w *Watch) ask(now time.Time) (questions []Question, wakeAt time.Time) {
 			wakeAt = at
 		}
 	}
-	for _, m := range append(w.standbys(), w.holder()) {
+	for _, m := range w.machines() {
 		if m.awaitsSweep {
 			wakeBy(m.sweepEnds)
 		}
@@ -95,17 +95,20 @@ func (w *Watch) turnsOn(m *machine, interval time.Duration) (turns []turn, openC
 
 // nextTurn says when a page is due on a machine. The first case that matches decides.
 func (w *Watch) nextTurn(p *page, m *machine, interval time.Duration) turn {
-	c, isHolder := p.on[m.Node], m == w.holder()
+	c, isHolder := p.on[m.Node], m == w.holder
 	onHolder := p.on[w.address.Node]
 	failsOnStandbySince := func(other *machine) bool { return p.on[other.Node].failingSince.After(c.asked) }
 	isDatabase := !p.IsPage() && p.Protocol != visit.Handshake
 	switch {
 	case c.isRetrying():
 		return turn{p, deciding, c.answered.Add(retryPause)}
-	case isHolder && p.hasWorked && c.outcome.isWrong() && !c.hasLasted() && !c.asked.Before(m.sweepBegan):
+	case isHolder && p.hasWorked && c.outcome.isWrong() && !c.hasLasted():
+		if m.awaitsSweep && c.asked.Before(m.sweepBegan) {
+			return turn{p, deciding, c.answered}
+		}
 		return turn{p, deciding, later(c.failingSince.Add(outageAfter), c.answered)}
-	case !isHolder && w.outcomeOn(p, w.holder()).isWrong() && c.asked.Before(onHolder.answered), // each failure is compared
-		isHolder && c.outcome == served && slices.ContainsFunc(w.standbys(), failsOnStandbySince):
+	case !isHolder && w.outcomeOn(p, w.holder).isWrong() && c.asked.Before(onHolder.answered), // each failure is compared
+		isHolder && c.outcome == served && slices.ContainsFunc(w.standbys, failsOnStandbySince):
 		return turn{p, deciding, c.answered}
 	case c.asked.Before(m.sweepBegan):
 		return turn{p, sweeping, c.answered}
@@ -138,7 +141,7 @@ func (w *Watch) interval() time.Duration {
 func (w *Watch) question(now time.Time, p *page, m *machine) Question {
 	q := Question{Request: p.Request, Node: m.Node, Sender: m.Node, sent: now}
 	switch {
-	case m != w.holder(), p.port.Forwarded && p.port.Listens: // a director that is its own real server asks only itself
+	case m != w.holder, p.port.Forwarded && p.port.Listens: // a director that is its own real server asks only itself
 		q.ToOwnAddress = true
 	case p.port.Forwarded:
 		q.Sender = w.address.Prober

@@ -26,10 +26,10 @@ const (
 
 // findings returns the findings about the machines of which something new is known. While a demand is open, it returns only faults.
 func (w *Watch) findings(now time.Time) (all []readiness.Finding) {
-	if w.address.SkipReason() != "" {
+	if w.address.SkipReason() != "" || !slices.ContainsFunc(w.machines(), func(m *machine) bool { return m.isNews }) {
 		return nil
 	}
-	holder, openStandby := w.holder(), ""
+	holder, openStandby := w.holder, ""
 	add := func(m *machine, f readiness.Finding) {
 		_, isFault := f.Problem()
 		if m.awaitsSurvey || !isFault && m.awaitsSweep {
@@ -39,7 +39,7 @@ func (w *Watch) findings(now time.Time) (all []readiness.Finding) {
 			all = append(all, f)
 		}
 	}
-	for _, m := range w.standbys() {
+	for _, m := range w.standbys {
 		f := w.judgeStandby(now, m)
 		if add(m, f); f.Verdict == readiness.Passed {
 			openStandby = cmp.Or(openStandby, m.Node)
@@ -62,7 +62,7 @@ func (w *Watch) findings(now time.Time) (all []readiness.Finding) {
 // allowForStart holds a fault back while the server may still be starting, and notes the outage in the history.
 func (w *Watch) allowForStart(now time.Time, f readiness.Finding) readiness.Finding {
 	_, isFault := f.Problem()
-	if !isFault && w.holder().awaitsSweep || f.Verdict == readiness.Unanswered {
+	if !isFault && w.holder.awaitsSweep || f.Verdict == readiness.Unanswered {
 		return f
 	}
 	// A service that fails may restart or move again and again. Its outage gets one warm-up in all.
@@ -85,7 +85,7 @@ func (w *Watch) allowForStart(now time.Time, f readiness.Finding) readiness.Find
 
 // pagesWith returns the pages that have worked before, and for which the holder's outcome matches.
 func (w *Watch) pagesWith(matches func(outcome) bool) []*page {
-	return lists.Filter(w.pages, func(p *page) bool { return p.hasWorked && matches(w.outcomeOn(p, w.holder())) })
+	return lists.Filter(w.pages, func(p *page) bool { return p.hasWorked && matches(w.outcomeOn(p, w.holder)) })
 }
 
 // failingPages returns the pages whose failure would be an outage. A bad certificate and a lost route have their own findings.
@@ -102,7 +102,7 @@ func (w *Watch) judgeHolder(now time.Time, openStandby string) readiness.Finding
 	if now.Sub(w.arrived) < warmUp && w.phase != hasServedBefore { // a port may still open
 		maps.DeleteFunc(f.Pages, func(_ string, state readiness.PageState) bool { return state != readiness.PageServed })
 	}
-	maps.Copy(f.Pages, w.statesOn(now, w.holder()))
+	maps.Copy(f.Pages, w.statesOn(now, w.holder))
 	failing, changed := w.failingPages(), w.pagesWith(func(o outcome) bool { return o == declined })
 	portsAreOpen := f.Verdict == readiness.Passed || f.Verdict == readiness.Noted
 	switch {
@@ -145,7 +145,7 @@ func (w *Watch) reportChanged(f readiness.Finding, changed []*page) readiness.Fi
 	})
 	f.AnswerHasChanged, f.Command = true, ""
 	f.Remedy = fmt.Sprintf("If that is not intended, repair the site on %s. If it is to stay so, run %q.", w.address.Node, w.exceptCommand(changed[0]))
-	for _, m := range w.standbys() {
+	for _, m := range w.standbys {
 		if slices.ContainsFunc(changed, func(p *page) bool { return w.outcomeOn(p, m) == served }) {
 			f.Remedy = fmt.Sprintf(`If that is intended, make the same change on %s, as "crm cluster copy" does. Otherwise, repair the site on %s.`,
 				m.Node, w.address.Node)
@@ -192,7 +192,7 @@ func (w *Watch) provesService() bool {
 		if p.Source != Certificate { // the server may not have that site
 			needed = max(needed, weight)
 		}
-		if o := w.outcomeOn(p, w.holder()); p.hasWorked && o != unknown && w.faultOf(p) == "" {
+		if o := w.outcomeOn(p, w.holder); p.hasWorked && (o == busy || o != unknown && w.faultOf(p) == "") {
 			reached = max(reached, weight)
 		}
 	}
@@ -204,7 +204,7 @@ func (w *Watch) provesService() bool {
 
 // neverWorked returns the pages that fail on the holder, and have never worked anywhere. The most certain ones come first.
 func (w *Watch) neverWorked() []*page {
-	all := lists.Filter(w.pages, func(p *page) bool { return !p.hasWorked && w.outcomeOn(p, w.holder()).isWrong() })
+	all := lists.Filter(w.pages, func(p *page) bool { return !p.hasWorked && w.outcomeOn(p, w.holder).isWrong() })
 	slices.SortStableFunc(all, func(a, b *page) int { return cmp.Compare(b.Source, a.Source) })
 	return all
 }
@@ -214,10 +214,10 @@ func (w *Watch) whyUnproven() string {
 	switch {
 	case failed != nil && !failed[0].IsPage():
 		return fmt.Sprintf("the database cannot be asked (%s); give it a check with a user", w.faultOf(failed[0]))
-	case failed != nil && failed[0].Source >= Configuration, failed != nil && w.countLeftOut() == 0:
+	case failed != nil && failed[0].Source >= Configuration, failed != nil && w.leftOut == 0:
 		return fmt.Sprintf("%s has never worked (%s); name a better page with %q", failed[0].url, w.faultOf(failed[0]), command+" /PATH")
-	case w.countLeftOut() > 0:
-		return fmt.Sprintf("%s left out; name a page with %q", countSites(w.countLeftOut()), command+" URL")
+	case w.leftOut > 0:
+		return fmt.Sprintf("%s left out; name a page with %q", countSites(w.leftOut), command+" URL")
 	}
 	return "no request to that server is known; give it a check"
 }
@@ -227,7 +227,7 @@ func (w *Watch) notes() (notes []string) {
 	if failed := lists.Filter(w.neverWorked(), func(p *page) bool { return p.Source >= Configuration }); failed != nil {
 		notes = append(notes, listPages(failed, func(p *page) string { return p.url + " has never worked (" + w.faultOf(p) + ")" }))
 	}
-	if n := w.countLeftOut(); n > 0 {
+	if n := w.leftOut; n > 0 {
 		notes = append(notes, countSites(n)+" left out of the checks")
 	}
 	return notes
@@ -276,9 +276,9 @@ func (w *Watch) judgeStandby(now time.Time, m *machine) readiness.Finding {
 	for _, p := range lists.Filter(w.pages, func(p *page) bool { return p.hasWorked }) {
 		o, r := w.outcomeOn(p, m), p.on[m.Node].result
 		i := slices.IndexFunc(ports, func(there readiness.StandbyObservation) bool { return there.Number == p.Port && !there.UDP })
-		if o.isWrong() && !w.outcomeOn(p, w.holder()).isWrong() {
+		if o.isWrong() && !w.outcomeOn(p, w.holder).isWrong() {
 			ports[i].Fault = cmp.Or(ports[i].Fault, w.certificateFault(now, p, r.Certificate), "fails at "+p.url+": "+r.Fault)
-		} else if o == unknown && p.IsPage() && (w.accessTo(p, m) == hidden || w.reachesOtherSite(p, m)) {
+		} else if o == unknown && p.IsPage() && (w.accessTo(p, m) == hidden || p.reachesOtherSite(m)) {
 			unchecked = append(unchecked, p.url)
 		}
 	}

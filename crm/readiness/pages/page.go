@@ -30,7 +30,9 @@ type page struct {
 	added time.Time
 	// hasWorked and nameHasMatched repeat [History.Worked].
 	hasWorked, nameHasMatched bool
-	on                        map[string]check // by node
+	// lackingOn are the standbys that do not have its site.
+	lackingOn []string
+	on        map[string]check // by node
 }
 
 // check is one page on one machine. The zero value has never been requested.
@@ -93,6 +95,8 @@ func (w *Watch) plan(now time.Time) {
 			w.pages = append(w.pages, p)
 		}
 	}
+	w.findLackingSites()
+	w.leftOut = w.countLeftOut()
 }
 
 // findBoundPorts returns the ports at which a standby's own address leads to other sites than the virtual IP does. That is so
@@ -119,11 +123,11 @@ func (w *Watch) forget(node string) {
 }
 
 func (a Answer) apply(w *Watch, now time.Time) {
-	m, i := w.machines[a.Node], slices.IndexFunc(w.pages, func(p *page) bool { return p.Request == a.Request })
+	m, i := w.machine(a.Node), slices.IndexFunc(w.pages, func(p *page) bool { return p.Request == a.Request })
 	if m == nil || i < 0 || !w.pages[i].on[a.Node].pending.Equal(a.sent) { // its page or its machine has been forgotten
 		return
 	}
-	p, isHolder := w.pages[i], m == w.holder()
+	p, isHolder := w.pages[i], m == w.holder
 	before := p.on[a.Node]
 	c := before
 	c.pending, c.asked, c.answered, m.isNews = time.Time{}, a.sent, now, true
@@ -146,7 +150,7 @@ func (a Answer) apply(w *Watch, now time.Time) {
 	if hasTurned := c.outcome.isWrong() != before.outcome.isWrong(); hasTurned && p.hasWorked {
 		w.wantsSurvey = w.wantsSurvey || before.outcome != unknown
 		if isHolder && c.outcome.isWrong() && now.Sub(m.sweepBegan) > w.interval() { // a decision needs the other pages too
-			for _, each := range w.machines {
+			for _, each := range w.machines() {
 				each.sweepBegan = now
 			}
 		}
@@ -188,7 +192,7 @@ func (w *Watch) outcomeOf(now time.Time, p *page, m *machine, r visit.Result) ou
 		return doubtful
 	case meaning == visit.Unavailable:
 		return unavailable
-	case w.certificateFault(now, p, r.Certificate) != "", m == w.holder() && w.isCutOff:
+	case w.certificateFault(now, p, r.Certificate) != "", m == w.holder && w.isCutOff:
 		return broken
 	case r.Fault == "":
 		return served
@@ -226,7 +230,7 @@ func isValidAt(now time.Time, c *visit.Certificate) bool {
 // learn adds a good answer to the history, and follows a redirect to an alias.
 func (w *Watch) learn(now time.Time, p *page, m *machine, c check) {
 	certificate := c.result.Certificate
-	if c.failures > 0 || c.outcome != served || w.reachesOtherSite(p, m) {
+	if c.failures > 0 || c.outcome != served || p.reachesOtherSite(m) {
 		return
 	}
 	if isRejected := certificate != nil && p.Name != "" && !isValidAt(now, certificate); !p.hasWorked && !isRejected {
@@ -237,7 +241,7 @@ func (w *Watch) learn(now time.Time, p *page, m *machine, c check) {
 		p.nameHasMatched = true
 		w.past.addWorked(p.url + byName)
 	}
-	if m != w.holder() {
+	if m != w.holder {
 		return
 	}
 	w.past.Tried = slices.DeleteFunc(w.past.Tried, func(url string) bool { return url == p.url })
@@ -247,13 +251,21 @@ func (w *Watch) learn(now time.Time, p *page, m *machine, c check) {
 	}
 }
 
-// reachesOtherSite reports whether a standby lacks a site of the holder, so that its default site answers instead.
-func (w *Watch) reachesOtherSite(p *page, m *machine) bool {
-	has := func(o Offer) bool {
-		return slices.ContainsFunc(o.Sites, func(s Site) bool { return s.hasName(p.Name) && s.isAt(w.address.IP(), p.Port) && !s.FromCertificate })
+// findLackingSites notes the pages whose sites the standbys lack, so that their default sites would answer instead.
+func (w *Watch) findLackingSites() {
+	for _, p := range w.pages {
+		isIt := func(s Site) bool { return s.hasName(p.Name) && s.isAt(w.address.IP(), p.Port) && !s.FromCertificate }
+		p.lackingOn = nil
+		for _, m := range w.standbys {
+			there := m.survey.Offer
+			if there != nil && p.Name != "" && !slices.ContainsFunc(there.Sites, isIt) && slices.ContainsFunc(w.offer.Sites, isIt) {
+				p.lackingOn = append(p.lackingOn, m.Node)
+			}
+		}
 	}
-	return m.survey.Offer != nil && p.Name != "" && !has(*m.survey.Offer) && has(w.offer)
 }
+
+func (p *page) reachesOtherSite(m *machine) bool { return slices.Contains(p.lackingOn, m.Node) }
 
 // access is whether a page can be requested on a machine.
 type access uint8
@@ -270,7 +282,7 @@ func (w *Watch) accessTo(p *page, m *machine) access {
 	}
 	o := p.port
 	onlyProberReachesIt := o.Forwarded && !o.Listens // a director forwards the port, and nothing listens here
-	if m == w.holder() {
+	if m == w.holder {
 		// A port that a firewall has shut is no reason to move: a rule for this address may shut it on the standby too.
 		isReached := o.Remote.Outcome == readiness.Accepted || o.Clients || o.Local.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Refused
 		if !isReached || onlyProberReachesIt && w.address.Prober == "" {
@@ -292,14 +304,14 @@ func (w *Watch) accessTo(p *page, m *machine) access {
 func (w *Watch) outcomeOn(p *page, m *machine) outcome {
 	c := p.on[m.Node]
 	switch {
-	case w.accessTo(p, m) != open, c.outcome == busy && !p.hasWorked, c.outcome == served && w.reachesOtherSite(p, m):
+	case w.accessTo(p, m) != open, c.outcome == busy && !p.hasWorked, c.outcome == served && p.reachesOtherSite(m):
 		return unknown
-	case c.outcome == served && c.result.Status == 401 && m == w.holder():
+	case c.outcome == served && c.result.Status == 401 && m == w.holder:
 		// A request for a password is how some sites always answer. It closes the site only if another machine shows the page.
 		showsPage := func(other *machine) bool {
 			return p.on[other.Node].result.Status/100 == 2 && w.outcomeOn(p, other) == served
 		}
-		if slices.ContainsFunc(w.standbys(), showsPage) {
+		if slices.ContainsFunc(w.standbys, showsPage) {
 			return declined
 		}
 	}
@@ -309,13 +321,13 @@ func (w *Watch) outcomeOn(p *page, m *machine) outcome {
 // statesOn returns the states of the pages on a machine, for [readiness.ComparePages]. It leaves out a page that fails on the
 // holder while its server may still be starting.
 func (w *Watch) statesOn(now time.Time, m *machine) readiness.PageStates {
-	states := readiness.PageStates{}
+	states := make(readiness.PageStates, len(w.pages))
 	for _, p := range w.pages {
 		switch o := w.outcomeOn(p, m); {
 		case o == unknown, !p.hasWorked:
 		case !o.isWrong():
 			states[p.url] = readiness.PageServed
-		case m == w.holder() && !p.on[m.Node].hasServed && now.Sub(w.arrived) < warmUp:
+		case m == w.holder && !p.on[m.Node].hasServed && now.Sub(w.arrived) < warmUp:
 		case o == broken:
 			states[p.url] = readiness.PageFailed
 		default:

@@ -23,11 +23,11 @@ func (w *Watch) steer(now time.Time) map[string]bool {
 	if !w.address.FollowsPages || w.address.SkipReason() != "" {
 		return nil
 	}
-	here := w.statesOn(now, w.holder())
+	here := w.statesOn(now, w.holder)
 	servesAny := slices.ContainsFunc(w.pages, func(p *page) bool { return here[p.url] == readiness.PageServed }) || w.pages == nil
 	marks := map[string]bool{}
 	var better, reasons []string
-	for _, m := range w.standbys() {
+	for _, m := range w.standbys {
 		onlyHere, onlyThere := readiness.ComparePages(here, w.statesOn(now, m))
 		switch gained := w.pagesGained(here, m, onlyThere); {
 		case onlyHere != nil: // not even a pause of the holder's server is to send the clients there
@@ -39,7 +39,7 @@ func (w *Watch) steer(now time.Time) map[string]bool {
 					reasons = append(reasons, p.url)
 				}
 			}
-		case servesAny && m.err == "" && !m.awaitsSweep && !w.holder().awaitsSweep:
+		case servesAny && m.err == "" && !m.awaitsSweep && !w.holder.awaitsSweep:
 			marks[m.Node] = false
 		}
 	}
@@ -52,7 +52,7 @@ func (w *Watch) steer(now time.Time) map[string]bool {
 	w.leavingFor = better
 	// The holder has no mark unless it means to leave. An old one would hand the address to any standby that returns.
 	marks[w.address.Node] = better != nil
-	for _, m := range w.standbys() {
+	for _, m := range w.standbys {
 		if better != nil {
 			marks[m.Node] = !slices.Contains(better, m.Node)
 		}
@@ -73,12 +73,12 @@ func (w *Watch) wouldGain(m *machine, gained []*page) bool {
 	isReachable := w.past.Closed[m.Node] == "" && (m.survey.HasRoute || !w.past.Routed)
 	// A move must not open a site that its owner has closed, even for the sake of another site.
 	mayBeClosed := func(p *page) bool {
-		o := w.outcomeOn(p, w.holder())
+		o := w.outcomeOn(p, w.holder)
 		return o != broken && (o != doubtful || m.sameSince.IsZero())
 	}
 	mayBeLost := func(p *page) bool {
 		isUntried := w.accessTo(p, m) == absent || w.accessTo(p, m) == open && p.on[m.Node].outcome == unknown
-		return p.IsPage() && p.hasWorked && isUntried && !w.outcomeOn(p, w.holder()).isWrong()
+		return p.IsPage() && p.hasWorked && isUntried && !w.outcomeOn(p, w.holder).isWrong()
 	}
 	if gained == nil || !isReachable || slices.ContainsFunc(gained, mayBeClosed) || slices.ContainsFunc(w.pages, mayBeLost) {
 		return false
@@ -102,10 +102,10 @@ func (w *Watch) decides(p *page, m *machine) bool {
 
 // dueComparisons returns the standbys whose configuration is to be compared with the holder's, because a page is doubtful.
 func (w *Watch) dueComparisons(now time.Time) (nodes []string) {
-	for _, m := range w.standbys() {
+	for _, m := range w.standbys {
 		needsOne := func(p *page) bool {
 			mayBeServed := w.outcomeOn(p, m) == served || w.accessTo(p, m) == hidden
-			return p.hasWorked && w.outcomeOn(p, w.holder()) == doubtful && mayBeServed
+			return p.hasWorked && w.outcomeOn(p, w.holder) == doubtful && mayBeServed
 		}
 		switch {
 		case !w.address.FollowsPages || !slices.ContainsFunc(w.pages, needsOne):

@@ -14,7 +14,6 @@
 package pages
 
 import (
-	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -102,12 +101,13 @@ type Effects struct {
 
 // Watch is the state of the checks of one address on its holder. Make it with [New] when the address arrives.
 type Watch struct {
-	address Address
-	past    History
-	arrived time.Time
-	pages   []*page
-	// machines has the holder and each standby, by name.
-	machines map[string]*machine
+	address  Address
+	past     History
+	arrived  time.Time
+	pages    []*page
+	leftOut  int // the number of sites without a page
+	holder   *machine
+	standbys []*machine
 
 	survey Survey // the holder's last one that had no error
 	offer  Offer  // the last one that could be read
@@ -159,7 +159,7 @@ type machine struct {
 
 // New returns the Watch of an address that has arrived. isOutage is true if its outage was being reported before a reload.
 func New(now time.Time, a Address, past History, isOutage bool) *Watch {
-	w := &Watch{past: past.Clone(), arrived: now, machines: map[string]*machine{}, isOutage: isOutage}
+	w := &Watch{past: past.Clone(), arrived: now, isOutage: isOutage}
 	a.apply(w, now)
 	return w
 }
@@ -171,7 +171,7 @@ func (w *Watch) Step(now time.Time, e Event) Effects {
 	}
 	out := Effects{IsSettled: true}
 	out.Questions, out.WakeAt = w.ask(now)
-	for _, m := range w.machines {
+	for _, m := range w.machines() {
 		m.awaitsSweep = m.awaitsSweep && (m.awaitsSurvey || !w.hasSwept(now, m))
 		out.IsSettled = out.IsSettled && (!m.awaitsSweep || w.address.SkipReason() != "")
 	}
@@ -193,41 +193,43 @@ func (w *Watch) HasPagesAt(p readiness.Port) bool {
 	return slices.ContainsFunc(At(asBrowser, p, w.past.sitesFor(w.address.Node)), Page.IsPage)
 }
 
-func (w *Watch) holder() *machine { return w.machines[w.address.Node] }
+// machines returns the standbys and the holder.
+func (w *Watch) machines() []*machine { return append(slices.Clip(w.standbys), w.holder) }
 
-// standbys returns the standbys in the order of their names.
-func (w *Watch) standbys() (all []*machine) {
-	for _, node := range slices.Sorted(maps.Keys(w.machines)) {
-		if node != w.address.Node {
-			all = append(all, w.machines[node])
+// machine finds a machine by its name. It returns nil if that node is neither the holder nor a standby now.
+func (w *Watch) machine(node string) *machine {
+	for _, m := range w.machines() {
+		if m != nil && m.Node == node {
+			return m
 		}
 	}
-	return all
+	return nil
 }
 
 func (a Address) apply(w *Watch, now time.Time) {
-	present := append([]readiness.Standby{{Node: a.Node}}, a.Standbys...)
 	// What was seen before a resource behind the address has stopped or started says nothing about the new servers.
 	isInterrupted := a.SkipReason() != w.address.SkipReason()
-	for node, m := range w.machines {
-		if isInterrupted || !slices.Contains(present, m.Standby) {
-			delete(w.machines, node)
-			w.forget(node)
+	keptOrNew := func(s readiness.Standby) *machine {
+		if m := w.machine(s.Node); m != nil && m.Standby == s && !isInterrupted {
+			return m
 		}
+		w.forget(s.Node)
+		m := &machine{Standby: s, err: "it has not been checked yet"}
+		m.demand(now)
+		return m
 	}
+	var standbys []*machine
+	for _, s := range a.Standbys {
+		standbys = append(standbys, keptOrNew(s))
+	}
+	w.holder, w.standbys = keptOrNew(readiness.Standby{Node: a.Node}), standbys
 	w.address, w.wantsSurvey = a, true
-	for _, s := range present {
-		if w.machines[s.Node] == nil {
-			w.machines[s.Node] = &machine{Standby: s, err: "it has not been checked yet"}
-			w.machines[s.Node].demand(now)
-		}
-	}
 	w.plan(now)
 }
 
 func (d Demand) apply(w *Watch, now time.Time) {
 	w.userWaits = w.userWaits || d.ByUser
-	for _, m := range w.machines {
+	for _, m := range w.machines() {
 		m.demand(now)
 	}
 }
@@ -245,8 +247,8 @@ func (m *machine) surveyed(now time.Time, err string) {
 }
 
 func (s Survey) apply(w *Watch, now time.Time) {
-	if w.holder().surveyed(now, s.Error); s.Error != "" {
-		for _, m := range w.standbys() { // they are not surveyed either
+	if w.holder.surveyed(now, s.Error); s.Error != "" {
+		for _, m := range w.standbys { // they are not surveyed either
 			m.surveyed(now, s.Error)
 		}
 		return
@@ -263,7 +265,7 @@ func (s Survey) apply(w *Watch, now time.Time) {
 
 // updateHost works out the faults of the holder that no request would show.
 func (w *Watch) updateHost(now time.Time) {
-	s, standbyHasRoute := w.survey, slices.ContainsFunc(w.standbys(), func(m *machine) bool { return m.survey.HasRoute })
+	s, standbyHasRoute := w.survey, slices.ContainsFunc(w.standbys, func(m *machine) bool { return m.survey.HasRoute })
 	w.past.Routed = w.past.Routed || s.HasRoute || standbyHasRoute
 	if w.address.Prober != "" { // another node probes this one, and would find a closed port itself
 		w.past.setClosed(w.address.Node, "")
@@ -282,12 +284,12 @@ func (w *Watch) updateHost(now time.Time) {
 	case w.routeLostSince.IsZero():
 		w.routeLostSince = now
 	case !w.isCutOff && now.Sub(w.routeLostSince) >= outageAfter/2:
-		w.isCutOff, w.holder().sweepBegan = true, now
+		w.isCutOff, w.holder.sweepBegan = true, now
 	}
 }
 
 func (s StandbySurvey) apply(w *Watch, now time.Time) {
-	m := w.machines[s.Node]
+	m := w.machine(s.Node)
 	if m == nil {
 		return
 	}
@@ -298,8 +300,8 @@ func (s StandbySurvey) apply(w *Watch, now time.Time) {
 	}
 	if s.Offer != nil {
 		w.past.dropSites(s.Node, func(site Site) bool { return !hasSite(s.Offer.Sites, site.Name) })
-		w.plan(now)
 	}
+	w.plan(now)
 	if f := w.address.JudgeStandby(m.Standby, s.Ports); f.Verdict.Concludes() {
 		isClosed := f.Verdict == readiness.Faulty && slices.ContainsFunc(s.Ports, readiness.StandbyObservation.IsClosed)
 		if !isClosed {
@@ -310,7 +312,7 @@ func (s StandbySurvey) apply(w *Watch, now time.Time) {
 }
 
 func (c Comparison) apply(w *Watch, now time.Time) {
-	switch m := w.machines[c.Node]; {
+	switch m := w.machine(c.Node); {
 	case m == nil:
 	case !c.IsSame:
 		m.sameSince = time.Time{}
