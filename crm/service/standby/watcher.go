@@ -99,7 +99,7 @@ func (w *watcher) step(e pages.Event) {
 	if w.last.IsSettled {
 		w.why = recheck
 	}
-	if w.last.WantsSurvey && !w.needsInspection.Swap(true) && address.SkipReason() == "" {
+	if w.last.WantsSurvey && address.SkipReason() == "" && !w.needsInspection.Swap(true) {
 		requestRound(w.requests[addressChecks], cibChanged)
 	}
 	w.timer.Reset(time.Until(w.last.WakeAt))

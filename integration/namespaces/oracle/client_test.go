@@ -103,6 +103,8 @@ func (c client) visit() error {
 	return nil
 }
 
+var errDeclined = errors.New("declined")
+
 func (c client) fetch(r request) error {
 	body := ""
 	if r == upload {
@@ -117,6 +119,9 @@ func (c client) fetch(r request) error {
 		return err
 	}
 	resp.Body.Close()
+	if resp.StatusCode/100 == 4 {
+		return fmt.Errorf("%w with status %d", errDeclined, resp.StatusCode)
+	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		return errors.New(resp.Status)
 	}

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -34,6 +35,7 @@ type outcome string
 const (
 	survived   outcome = "survived"    // the client was served again by itself, also after the power cut
 	critical   outcome = "critical"    // the client was not served, and health was critical in time
+	declined   outcome = "declined"    // the server turned the client away, and health warned of that in time
 	warned     outcome = "warned"      // the failover did not work, and health had not been OK
 	missed     outcome = "missed"      // a rule was broken
 	falseAlarm outcome = "false alarm" // the client was served throughout, and health was critical
@@ -45,6 +47,7 @@ const (
 //
 // These are the rules:
 //   - After each of those steps, the client is served or plain crm health is critical, within alarmDelay. A reload gets no such time.
+//     If the client gets a status from 400 to 499, which the owner may have configured, a warning of that is enough.
 //   - If the power cut leaves the client unserved, crm health --check has not been OK before it. Plain health hears of a standby's
 //     fault only in a round that comes every few minutes.
 //   - Health is OK again after the repair, and after crm resource cleanup if it asks for that.
@@ -73,12 +76,13 @@ func TestOracle(t *testing.T) {
 	}
 	counts := map[outcome]int{}
 	for output := range outputs {
-		for _, o := range []outcome{survived, critical, warned, missed, falseAlarm, repaired} {
+		for _, o := range []outcome{survived, critical, declined, warned, missed, falseAlarm, repaired} {
 			counts[o] += strings.Count(output, "["+string(o)+"]")
 		}
 	}
-	t.Logf("%d draws: %d survived, %d critical, %d warned of a failover that failed, %d missed, %d false alarms; %d OK after repair", count,
-		counts[survived], counts[critical], counts[warned], counts[missed], counts[falseAlarm], counts[repaired])
+	t.Logf("%d draws: %d survived, %d critical, %d declined with a warning, %d warned of a failover that failed, "+
+		"%d missed, %d false alarms; %d OK after repair", count, counts[survived], counts[critical], counts[declined],
+		counts[warned], counts[missed], counts[falseAlarm], counts[repaired])
 }
 
 // defaultCount leaves the third seed, whose lvs-pair needs a slow kernel of its own, to a long test.
@@ -213,6 +217,8 @@ func (s *site) judge(d draw, now observation) (outcome, string) {
 	switch {
 	case now.isSilentOutage():
 		return missed, now.String()
+	case now.outage != nil && !now.critical:
+		return declined, now.headline()
 	case now.outage != nil:
 		return critical, now.headline()
 	}
@@ -237,7 +243,10 @@ type observation struct {
 	outage error // why the client was not served
 }
 
-func (o observation) isSilentOutage() bool { return o.outage != nil && !o.critical }
+func (o observation) isSilentOutage() bool {
+	isWarnedOf := errors.Is(o.outage, errDeclined) && strings.Contains(o.text, "HTTP status 4")
+	return o.outage != nil && !o.critical && !isWarnedOf
+}
 
 func (o observation) String() string { return fmt.Sprintf("client: %v\n%s", o.outage, o.text) }
 
