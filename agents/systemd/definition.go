@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"systole/agents/support/process"
 )
 
 // This file lists the files and directories that a unit refers to.
@@ -22,6 +24,10 @@ type Definition struct {
 	Settings []string
 	// Commands are the programs that the unit runs, and the arguments of those programs that may be paths.
 	Commands []string
+	// Start is its ExecStart, with the variables expanded. It is zero if the unit has none, or a root directory of its own.
+	Start process.Command
+	// IsUnprivileged is true if it runs as another user than root. Root must not load that user's configuration into a program.
+	IsUnprivileged bool
 	// Places are all other paths that the unit refers to: the working directory, and the paths in conditions, environment
 	// variables and sandbox settings.
 	Places []string
@@ -69,6 +75,9 @@ func (l launch) definition() (d Definition) {
 	for _, c := range slices.Concat(l.before, l.main, l.later) {
 		d.Commands = append(d.Commands, c.paths(variables, l.directory)...)
 	}
+	if len(l.main) > 0 {
+		d.Start, d.IsUnprivileged = l.startCommand(variables), l.nonRoot
+	}
 	d.Made = absolute(l.createdDirs)
 	for _, c := range l.before {
 		if c.creates() {
@@ -82,6 +91,15 @@ func (l launch) definition() (d Definition) {
 		}
 	}
 	return d
+}
+
+// startCommand returns the first ExecStart as systemd would run it.
+func (l launch) startCommand(variables map[string]string) process.Command {
+	command := process.Command{Path: l.main[0].path, Args: l.main[0].expanded(variables), Dir: l.directory}
+	for name, value := range variables {
+		command.Env = append(command.Env, name+"="+value)
+	}
+	return command
 }
 
 // paths returns the program, and each word that may be a path. Those within "sh -c" and "--option=" count too.

@@ -125,13 +125,11 @@ func (l launch) runConfigTest(ctx context.Context, variables map[string]string, 
 	if test.Flag == "" {
 		return nil
 	}
-	command := process.Command{Path: server.path, Args: test.Args(server.expanded(variables)), Dir: l.directory}
+	command := l.startCommand(variables)
+	command.Args = test.Args(command.Args)
 	paths := slices.Concat(known.Config, command.Args, []string{command.Path, command.Dir})
 	if !l.canTestHere(ctx, paths, isActive) {
 		return nil
-	}
-	for name, value := range variables {
-		command.Env = append(command.Env, name+"="+value)
 	}
 	exit, err := process.Run(ctx, command)
 	if err != nil || exit.Code == 0 {

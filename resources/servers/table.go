@@ -19,10 +19,13 @@ var (
 		Config: list{"/etc/mysql/my.cnf", "/etc/mysql/mariadb.cnf", "/etc/mysql/*conf.d", "/etc/my.cnf", "/etc/my.cnf.d"}}
 )
 
+// HAProxy has a name here because its sites are read, like those of nginx and Apache.
+var HAProxy = Server{Title: "HAProxy", Units: list{"haproxy"}, Kind: Web, Risk: WrongAnswers, Config: list{"/etc/haproxy"},
+	Test: Test{"-c", list{"-f", "-C", "-L"}}, Says503ForDeadBackend: true}
+
 var table = []*Server{
 	&Nginx,
-	{Title: "HAProxy", Units: list{"haproxy"}, Kind: Web, Risk: WrongAnswers, Config: list{"/etc/haproxy"}, Test: Test{"-c", list{"-f", "-C", "-L"}},
-		Says503ForDeadBackend: true},
+	&HAProxy,
 	&Apache,
 	&PHPFPM,
 	{Title: "Squid", Units: list{"squid"}, Kind: Other, Risk: WrongAnswers, Config: list{"/etc/squid"}},
