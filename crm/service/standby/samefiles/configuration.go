@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -59,7 +60,7 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 			f, err = s.read(target)
 		}
 		if err == nil && f.Kind == File {
-			unused := inBackup || strings.HasSuffix(filepath.Dir(path), "-available")
+			unused := inBackup || isOnlyAvailable(path)
 			paths = append(paths, path)
 			texts = append(texts, Text{Path: target, Contents: f.Contents, Modified: f.Modified, Unused: unused})
 		}
@@ -70,6 +71,13 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 	}
 	return texts
 }
+
+// LooksUnused reports whether the path alone shows that a server is unlikely to load a file.
+func LooksUnused(path string) bool {
+	return isOnlyAvailable(path) || slices.ContainsFunc(strings.Split(path, "/"), isBackup)
+}
+
+func isOnlyAvailable(path string) bool { return strings.HasSuffix(filepath.Dir(path), "-available") }
 
 // candidate is a path that is yet to be read. inBackup reports that it, or a directory above it, has a backup's name.
 type candidate struct {

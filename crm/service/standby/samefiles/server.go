@@ -173,7 +173,7 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 	if err != nil {
 		return c, err
 	}
-	c.Differences = differences(source, target)
+	c.Differences, c.DocumentRoots = differences(source, target), scope.DocumentRoots
 	return c, nil
 }
 
