@@ -84,6 +84,7 @@ type Checker struct {
 	assigned   [groups]atomic.Bool
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
+	offers     offerCache
 	history    *historyFile
 	lastRun    lastRun // never changes
 	attempts   sync.WaitGroup

@@ -23,6 +23,9 @@ type usageReply struct {
 
 // open returns the server of a resource as it is installed on this machine.
 func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
+	if program, isUnmanaged := strings.CutPrefix(resource, unmanagedPrefix); isUnmanaged {
+		return in.machine.Open(ctx, unmanagedServer(program))
+	}
 	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
 	if i < 0 {
 		return usage.Server{Machine: in.machine}, nil // it may not run on this node, and so uses nothing

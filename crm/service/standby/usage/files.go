@@ -12,7 +12,6 @@ import (
 	"systole/crm/readiness"
 	"systole/crm/service/standby/samefiles"
 	"systole/crm/view/lists"
-	"systole/resources/servers"
 )
 
 // This file finds a server's configuration files, and the paths that they refer to.
@@ -102,8 +101,9 @@ func (s Server) readText(path string) []byte {
 // configuration is what a server's unit and configuration files say.
 type configuration struct {
 	unitFiles []string
-	paths     []string // the absolute paths that they name
-	sites     []Site
+	files     []string  // those that were read
+	paths     []string  // the absolute paths that they name
+	moved     []string  // those of paths that a configuration on shared storage names
 	edited    time.Time // when they, or a certificate in them, last changed
 }
 
@@ -122,18 +122,12 @@ func (s Server) configuration(ctx context.Context) (c configuration, err error) 
 			continue
 		}
 		c.edited = later(c.edited, text.Modified)
-		if s.Server.Kind == servers.Web {
-			c.sites = append(c.sites, ParseSites(string(text.Contents))...)
-		}
-		if bytes.HasPrefix(text.Contents, []byte("#!")) { // skip scripts, which may create the paths that they name
-			continue
-		}
-		for _, word := range samefiles.Words(text.Contents) {
-			if filepath.IsAbs(word) {
-				paths = append(paths, filepath.Clean(word))
-			}
-		}
+		c.files, paths = append(c.files, text.Path), append(paths, pathsIn(text.Contents)...)
 	}
+	for _, f := range s.movedConfiguration(ctx) {
+		c.files, c.moved = append(c.files, f.path), append(c.moved, pathsIn([]byte(f.text))...)
+	}
+	paths = append(paths, c.moved...)
 	for _, dir := range lists.SortedSet(paths) {
 		paths = append(paths, s.certificatesIn(dir)...)
 	}
@@ -144,4 +138,17 @@ func (s Server) configuration(ctx context.Context) (c configuration, err error) 
 		}
 	}
 	return c, ctx.Err()
+}
+
+// pathsIn returns the absolute paths in a configuration file. It skips a script, which may create the paths that it names.
+func pathsIn(text []byte) (paths []string) {
+	if bytes.HasPrefix(text, []byte("#!")) {
+		return nil
+	}
+	for _, word := range samefiles.Words(text) {
+		if filepath.IsAbs(word) {
+			paths = append(paths, filepath.Clean(word))
+		}
+	}
+	return paths
 }

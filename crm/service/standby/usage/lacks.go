@@ -9,7 +9,6 @@ import (
 	"maps"
 	"os"
 	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,15 +27,14 @@ import (
 const minFreeBytes = 1 << 20
 
 // Lacks lists what this machine lacks, given there, the server's usage on the node named active. Each result is a clause that
-// completes the sentence "On NODE, ...". A path counts only if this machine's own configuration names it too.
+// completes the sentence "On NODE, ...". A path counts only if this machine's own configuration names it too, or
+// the configuration on shared storage does.
 func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
 	c, err := s.configuration(ctx)
 	if err != nil {
 		return nil, err
 	}
-	wanted := slices.DeleteFunc(slices.Clone(there.Paths), func(path string) bool {
-		return !slices.ContainsFunc(c.paths, func(own string) bool { return own == path || filepath.Dir(own) == path })
-	})
+	wanted := append(lists.Filter(there.Paths, func(path string) bool { return namesPath(c.paths, path) }), there.Moved...)
 	for _, p := range there.Programs {
 		if !s.Runs {
 			wanted = append(wanted, p.Path)

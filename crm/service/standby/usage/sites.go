@@ -13,140 +13,98 @@ import (
 	"systole/crm/readiness/pages"
 )
 
-// This file reads the sites of nginx and Apache from their configuration. It does no I/O.
+// This file has what the parsers of nginx, Apache and HAProxy share. They collect names and ports, and do no I/O of their own.
 
-type (
-	Site   = pages.Site
-	Listen = pages.Listen
+// outline is what the checks need of a web server's configuration.
+type outline struct {
+	sites []pages.Site
+	// roots are the document roots outside of any site.
+	roots      []string
+	limitsRate bool
+	// flags are the files whose presence the configuration tests. One may begin with documentRootVariable.
+	flags []string
+}
+
+// opener returns the files that a pattern matches. It resolves a relative one.
+type opener func(pattern string) []file
+
+// These limits end the reading of files that include themselves or each other.
+const (
+	maxIncludeDepth  = 16
+	maxIncludedBytes = 64 << 20
 )
 
-// ParseSites returns the sites in one file, in either syntax. Document roots that are outside of any site are
-// returned as a Site without Listens.
-func ParseSites(text string) []Site {
-	return slices.DeleteFunc(slices.Concat(nginxSites(text), apacheSites(text)), func(s Site) bool { return s.Listens == nil && s.Roots == nil })
+// includer follows the includes of one configuration.
+type includer struct {
+	open         opener
+	depth, bytes int
 }
 
-var (
-	// nginxToken matches a comment, a quoted word, a delimiter, or a word, which may have variables such as ${host}.
-	nginxToken = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`#.*|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[{};]|(?:\$\{\w+\}|[^\s{};])+`)
-	})
-	hostName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,252}$`) })
-)
-
-// nginxSites returns the server blocks for HTTP. One without a listen directive gets nginx's default, port 80.
-func nginxSites(text string) []Site {
-	sites := []Site{{}} // the first is for what is outside any server block
-	var blocks []string // the heads of the open blocks, outermost first, such as "http", "server", "location /"
-	var words []string  // of the directive that is being read
-	for _, token := range nginxToken().FindAllString(text, -1) {
-		switch {
-		case token[0] == '#':
-			continue
-		case token == "{":
-			blocks = append(blocks, strings.Join(words, " "))
-			if isServerBlock(blocks) {
-				sites = append(sites, Site{})
-			}
-		case token == "}" && len(blocks) > 0:
-			if last := &sites[len(sites)-1]; isServerBlock(blocks) && last.Listens == nil {
-				last.Listens = []Listen{{Port: 80}}
-			}
-			blocks = blocks[:len(blocks)-1]
-		case token == ";" && len(words) > 1 && !speaksOtherProtocol(blocks):
-			site := &sites[0]
-			if slices.Contains(blocks, "server") {
-				site = &sites[len(sites)-1]
-			}
-			addNginxDirective(site, words[0], words[1:])
-		case token != ";":
-			words = append(words, strings.Trim(token, `"'`))
-			continue
-		}
-		words = nil
+// include calls parse for each file that a pattern matches.
+func (in *includer) include(pattern string, parse func(text string)) {
+	if in.depth >= maxIncludeDepth || in.bytes > maxIncludedBytes {
+		return
 	}
-	return sites
-}
-
-func isServerBlock(blocks []string) bool {
-	return blocks[len(blocks)-1] == "server" && !speaksOtherProtocol(blocks)
-}
-
-func speaksOtherProtocol(blocks []string) bool {
-	return slices.Contains(blocks, "stream") || slices.Contains(blocks, "mail")
-}
-
-func addNginxDirective(s *Site, name string, args []string) {
-	switch name {
-	case "listen":
-		if !slices.Contains(args, "quic") {
-			addListen(s, args[0], slices.Contains(args, "ssl"))
-		}
-	case "server_name":
-		for _, host := range args {
-			addName(s, strings.TrimPrefix(host, "."))
-		}
-	case "root":
-		addRoot(s, args[0])
+	in.depth++
+	for _, f := range in.open(pattern) {
+		in.bytes += len(f.text)
+		parse(f.text)
 	}
+	in.depth--
 }
 
-func apacheSites(text string) []Site {
-	sites := []Site{{}} // the first is for what is outside any virtual host
-	site := &sites[0]
-	for line := range strings.Lines(text) {
-		directive, rest, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
-		value := strings.Trim(rest, `"'>`)
-		switch strings.ToLower(directive) {
-		case "<virtualhost":
-			sites = append(sites, Site{})
-			site = &sites[len(sites)-1]
-			for at := range strings.FieldsSeq(value) {
-				addListen(site, at, strings.HasSuffix(at, ":443"))
-			}
-		case "</virtualhost>":
-			site = &sites[0]
-		case "servername": // [scheme://]name[:port]
-			host, _, _ := strings.Cut(value[strings.LastIndex(value, "/")+1:], ":")
-			addName(site, host)
-		case "sslengine":
-			for i := range site.Listens {
-				site.Listens[i].TLS = strings.EqualFold(value, "on")
-			}
-		case "documentroot":
-			addRoot(site, value)
-		}
-	}
-	return sites
-}
-
-// addListen reads PORT, HOST:PORT or HOST. What is no TCP address gets port 0, at which nothing is ever asked.
-func addListen(s *Site, at string, secure bool) {
+// parseListen reads PORT, HOST:PORT or HOST, which stands for port 80. It returns false for what is no TCP address.
+func parseListen(at string, hasTLS bool) (pages.Listen, bool) {
 	host, port, err := net.SplitHostPort(at)
 	if _, numberErr := strconv.Atoi(at); numberErr == nil { // PORT
 		host, port = "*", at
 	} else if err != nil { // HOST
 		host, port = strings.Trim(at, "[]"), "80"
 	}
-	number, _ := strconv.ParseUint(port, 10, 16)
-	l := Listen{Port: uint16(number), TLS: secure}
+	number, err := strconv.ParseUint(port, 10, 16)
+	l := pages.Listen{Port: uint16(number), TLS: hasTLS}
 	if addr, err := netip.ParseAddr(host); err == nil && !addr.IsUnspecified() {
-		l.Addr = addr
+		l.Addr = addr.Unmap()
 	} else if host == "localhost" {
 		l.Addr = netip.IPv6Loopback()
 	}
-	s.Listens = append(s.Listens, l)
+	return l, err == nil && number != 0
 }
 
-func addName(s *Site, name string) {
-	name = strings.ToLower(name)
-	if s.Name == "" && name != "localhost" && hostName().MatchString(name) {
-		s.Name = name
+// appendNew appends those of some values that a list lacks.
+func appendNew[T comparable](list []T, values ...T) []T {
+	for _, v := range values {
+		if !slices.Contains(list, v) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+var hostName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,252}$`) })
+
+// addName adds a name to a site. What is neither a plain name nor a usual placeholder is taken for a pattern.
+func addName(s *pages.Site, name string) {
+	switch name = strings.ToLower(name); {
+	case slices.Contains([]string{"", "_", "-", "*", "localhost", s.Name}, name):
+	case !hostName().MatchString(name):
+		s.IsPattern = s.Name == ""
+	case s.Name == "":
+		s.Name, s.IsPattern = name, false
+	default:
+		s.Aliases = appendNew(s.Aliases, name)
 	}
 }
 
-func addRoot(s *Site, dir string) {
-	if filepath.IsAbs(dir) && !strings.Contains(dir, "$") {
-		s.Roots = append(s.Roots, filepath.Clean(dir))
+// withoutPort returns the name in NAME or NAME:PORT.
+func withoutPort(host string) string {
+	name, _, _ := strings.Cut(host, ":")
+	return name
+}
+
+func appendRoot(roots []string, dir string) []string {
+	if !filepath.IsAbs(dir) || strings.Contains(dir, "$") {
+		return roots
 	}
+	return appendNew(roots, filepath.Clean(dir))
 }

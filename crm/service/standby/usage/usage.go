@@ -1,7 +1,8 @@
 // Package usage finds out what a server uses on its active node (files, certificates, programs), and what a standby lacks.
 //
 // It works from the server's unit, processes, packages and configuration files, whatever the product is. It only reads,
-// and never in a file system that the cluster mounts. crm/service/standby calls it. See crm/readiness/DESIGN.md.
+// and leaves it to a child process to open a file that is on the cluster's storage.
+// crm/service/standby calls it. See crm/readiness/DESIGN.md.
 package usage
 
 import (
@@ -25,6 +26,10 @@ import (
 type Usage struct {
 	// Paths are the existing files and directories that its unit or its configuration names.
 	Paths []string
+	// Moved are those Paths that a configuration on shared storage names, which a standby cannot read.
+	Moved []string `json:",omitempty"`
+	// Flags are the existing files whose presence Apache's configuration tests, as for a maintenance page.
+	Flags []string `json:",omitempty"`
 	// Mounts are those Paths that are mount points and are not empty.
 	Mounts   []string
 	Programs []Program
@@ -144,6 +149,8 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 		}
 	}
 	u.Paths = lists.SortedSet(u.Paths)
+	u.Moved = lists.Filter(u.Paths, func(path string) bool { return namesPath(c.moved, path) })
+	u.Flags = s.flags(ctx)
 	u.Groups = memberships(code.Users)
 	u.Access = map[string]Access{}
 	for _, path := range u.Paths {
@@ -156,6 +163,11 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	}
 	u.Programs, err = s.programs(ctx, code)
 	return u, err
+}
+
+// namesPath reports whether a path is among those of a configuration, or is the directory of one.
+func namesPath(named []string, path string) bool {
+	return slices.ContainsFunc(named, func(one string) bool { return one == path || filepath.Dir(one) == path })
 }
 
 // runningCode returns the programs and users of the server's running processes.
