@@ -60,7 +60,7 @@ func (s site) checkLogin(ctx context.Context, front pagecheck.Page) error {
 	switch {
 	case err != nil:
 		return err
-	case login.Status >= http.StatusInternalServerError:
+	case login.IsDown():
 		return login.Failure("the login page")
 	case host != "" && !strings.EqualFold(host, s.pages.URL.Hostname()):
 		return fmt.Errorf("%s returned the login page of another site (%s); either another server is answering, or the WordPress in %s does not read %s",

@@ -60,35 +60,31 @@ func retryAfterSettling(ctx context.Context, check hangcheck.Question) error {
 	}
 }
 
-// Front requests the front page. It returns an error unless visitors get that page, a redirect, or a request for a password.
+// Front requests the front page. It returns an outage unless visitors get that page, a redirect, a request for a password, or a
+// refusal that the owner may have configured. [Site.Warning] reports the last.
 func (s Site) Front(ctx context.Context) (Page, error) {
 	page, err := s.Get(ctx, "/")
 	if err == nil {
 		err = s.checkFront(page)
 	}
-	if lost := s.lostIndex(page); lost != nil {
-		return page, ocferr.Outage(lost)
+	if err = cmp.Or(s.lostIndex(page), s.neverFound(page), err); err != nil {
+		return page, ocferr.Outage(err)
 	}
-	if err == nil && page.Status == http.StatusOK {
+	if page.Status == http.StatusOK {
 		s.noteServed()
 	}
-	mayHaveOtherPages := page.Status/100 == 4 && !s.isWordPress()
-	if err == nil || mayHaveOtherPages {
-		return page, err
-	}
-	return page, ocferr.Outage(err)
+	return page, nil
 }
 
 // checkFront returns an error if the front page is an error, an installer, PHP source, truncated or blank.
 func (s Site) checkFront(page Page) error {
-	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
 	blank := page.Status == http.StatusOK && len(bytes.TrimSpace(page.Body)) == 0
 	switch {
 	case page.OpenInstaller() != nil:
 		return page.OpenInstaller()
 	case installerPath().MatchString(page.Path), installerPath().MatchString(page.Location):
 		return errors.New("the front page leads to the site's installer; " + missingTablesAdvice)
-	case page.Status >= http.StatusBadRequest && !private, page.endsInFatalError():
+	case page.IsDown(), page.endsInFatalError():
 		return page.Failure("the front page")
 	case bytes.HasPrefix(page.Body, []byte("<?php")):
 		return errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
@@ -140,13 +136,13 @@ func (p Page) Failure(name string) error {
 	return fmt.Errorf("%s does not render: status %d; see %s", name, p.Status, errorLog())
 }
 
-// Warning returns the faults of a front page that does render: a redirect to another site, a new 403, or a bad certificate.
+// Warning returns the faults of a front page that is not down: a redirect to another site, a refusal, or a bad certificate.
 func (s Site) Warning(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
 		return ocferr.NeedsAdminf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
 	}
-	return ocferr.Warnings(s.forbiddenWarning(front), certificateWarning(host, front, now))
+	return ocferr.Warnings(s.refusalWarning(front, now), certificateWarning(host, front, now))
 }
 
 // certificateWarning checks a certificate's name and chain. The daemon reports its expiry, as for any virtual IP.

@@ -61,12 +61,15 @@ func Has(dir, name string) bool {
 	return dir != "" && err == nil
 }
 
-// updating reports whether WordPress has recently closed the site for an update, with the file .maintenance.
+// maintenanceFile makes WordPress answer every request with status 503 and Retry-After.
+const maintenanceFile = ".maintenance"
+
+// updating reports whether WordPress has recently closed the site for an update, with its maintenanceFile.
 func (s Site) updating(now time.Time) bool {
 	if !s.isWordPress() {
 		return false
 	}
-	text, _ := nofollow.ReadFile(filepath.Join(s.Docroot, ".maintenance")) // there is usually none
+	text, _ := nofollow.ReadFile(filepath.Join(s.Docroot, maintenanceFile)) // there is usually none
 	var began int64
 	_, err := fmt.Sscanf(string(text), "<?php $upgrading = %d;", &began)
 	return err == nil && now.Sub(time.Unix(began, 0)).Abs() < updateWithin

@@ -19,6 +19,7 @@ import (
 
 	"systole/agents/internal/fastcgi"
 	"systole/agents/internal/web"
+	"systole/resources/visit"
 )
 
 // Site says where the pages are. Set either Address or FPM. A monitor takes the result of [Site.WithHistory], calls
@@ -60,6 +61,11 @@ func (p Page) redirects() bool { return p.Status/100 == 3 && p.Location != "" }
 
 // HasRetryAfter reports whether the server has said when to ask again, as a maintenance page does.
 func (p Page) HasRetryAfter() bool { return p.Header.Get("Retry-After") != "" }
+
+func (p Page) meaning() visit.Meaning { return visit.MeaningOf(p.Status, p.HasRetryAfter()) }
+
+// IsDown reports whether the status shows an outage, as opposed to a page or a refusal that the owner may have configured.
+func (p Page) IsDown() bool { return p.meaning() == visit.Broken || p.meaning() == visit.Unavailable }
 
 const (
 	maxPage      = 4 << 20

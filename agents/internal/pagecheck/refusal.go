@@ -5,9 +5,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/resources/visit"
 )
 
 // This file distinguishes a site that refuses the monitor on purpose from one that has lost its front page. A marker
@@ -67,11 +69,35 @@ func (s Site) lostIndex(front Page) error {
 	return fmt.Errorf("the front page has status %d, and %s is missing; restore the site's files", front.Status, expected)
 }
 
-// forbiddenWarning warns of status 403 on a page that used to work. It is no outage, because the owner may have restricted access.
-func (s Site) forbiddenWarning(front Page) error {
-	if _, ever := s.served(); !ever || front.Status != http.StatusForbidden {
+// neverFound returns an error if a WordPress site has had status 404 since its start. WordPress always has a front page, so the
+// request has not reached it.
+func (s Site) neverFound(front Page) error {
+	if _, ever := s.served(); ever || front.Status != http.StatusNotFound || !s.isWordPress() {
 		return nil
 	}
-	return ocferr.Advisef("the front page used to answer, but now has status 403, perhaps for every visitor; check the access rules and file permissions. "+
-		"If this is intended, allow requests from this machine, or run crm resource restart %s", s.resource)
+	return front.Failure("the front page")
 }
+
+// refusalWarning warns of a front page that turns visitors away. It is no outage, because the owner may have closed the site.
+func (s Site) refusalWarning(front Page, now time.Time) error {
+	_, ever := s.served()
+	isClosedByWordPress := front.Status == http.StatusServiceUnavailable && s.isWordPress() && Has(s.Docroot, maintenanceFile)
+	switch {
+	case front.meaning() != visit.Declined, isClosedByWordPress && s.updating(now):
+		return nil
+	case isClosedByWordPress:
+		return ocferr.Advisef("WordPress is in maintenance mode, so visitors get status 503; unless that is intended, "+
+			"check whether an update has failed, and delete %s", filepath.Join(s.Docroot, maintenanceFile))
+	case front.Status == http.StatusForbidden && !ever: // a private site
+		return nil
+	case front.Status == http.StatusForbidden:
+		return ocferr.Advisef("the front page used to answer, but now has status 403, perhaps for every visitor; "+
+			"check the access rules and file permissions. "+
+			"If this is intended, allow requests from this machine, or run crm resource restart %s", s.resource)
+	case ever:
+		return ocferr.Advisef("the front page used to answer, but now has status %d; %s", front.Status, refusalAdvice)
+	}
+	return ocferr.Advisef("the front page has status %d; %s", front.Status, refusalAdvice)
+}
+
+const refusalAdvice = "unless that is intended, check the settings of the site and of the web server"

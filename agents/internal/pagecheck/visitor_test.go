@@ -125,6 +125,62 @@ func FuzzBreaksOff(f *testing.F) {
 	})
 }
 
+func TestOnlyAccidentsAreOutages(t *testing.T) {
+	const outage, warning = resources.ImpactOutage, resources.ImpactAdvisory
+	update := func(age time.Duration) string {
+		return fmt.Sprintf("<?php $upgrading = %d; ?>", time.Now().Add(-age).Unix())
+	}
+	for _, c := range []struct {
+		status      int
+		retryAfter  string
+		neverServed bool
+		maintenance string // the text of WordPress's file
+		want        resources.Impact
+		words       string
+	}{
+		{status: 500, want: outage},
+		{status: 502, retryAfter: "60", want: outage},
+		{status: 503, want: outage},
+		{status: 504, want: outage},
+		{status: 403, want: warning, words: "now has status 403"},
+		{status: 404, want: warning, words: "now has status 404"},
+		{status: 410, want: warning, words: "now has status 410"},
+		{status: 429, want: warning, words: "now has status 429"},
+		{status: 503, retryAfter: "60", want: warning, words: "now has status 503"},
+		{status: 503, retryAfter: "60", neverServed: true, want: warning, words: "page has status 503"},
+		{status: 404, neverServed: true, want: outage},
+		{status: 503, retryAfter: "600", maintenance: update(time.Minute), words: "<nil>"},
+		{status: 503, retryAfter: "600", maintenance: update(6 * time.Minute), want: warning, words: ".maintenance"},
+		{status: 503, retryAfter: "600", maintenance: "<?php $upgrading = time();", want: warning, words: ".maintenance"},
+	} {
+		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", c.retryAfter)
+			http.Error(w, "text", c.status)
+		}))
+		t.Cleanup(web.Close)
+		s := site(t, "http://example.com", web.Listener.Addr().String()).WithHistory(hangcheck.Server{Dir: t.TempDir()})
+		s.Docroot = t.TempDir()
+		for name, text := range map[string]string{"index.php": "<?php", "wp-load.php": "<?php", ".maintenance": c.maintenance} {
+			if text == "" {
+				continue
+			}
+			if err := os.WriteFile(s.Docroot+"/"+name, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !c.neverServed {
+			s.noteServed()
+		}
+		page, err := s.Front(t.Context())
+		if err == nil {
+			err = s.Warning(page, time.Now())
+		}
+		if ocferr.Impact(err) != c.want || !strings.Contains(fmt.Sprint(err), c.words) {
+			t.Errorf("%+v: got %v, with the impact %q", c, err, ocferr.Impact(err))
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	var status atomic.Int32
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "text", int(status.Load())) }))
