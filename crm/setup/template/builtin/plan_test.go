@@ -175,7 +175,7 @@ func TestFoundValues(t *testing.T) {
 		{"vip address=192.0.2.10", func(c *Cluster) { c.Machines[0].Units["haproxy"], c.Voters = inspect.Unit{}, 3 }, "service=apache2 fencing=none"},
 		{"vip address=192.0.2.10 runs=once", func(c *Cluster) { c.Voters = 3 }, "fencing=watchdog"},
 		{"vip address=192.0.2.10 bmc=10.9.0.1,10.9.0.2", func(*Cluster) {}, "fencing=ipmi"},
-		{"lvs-pair address=192.0.2.10 servers=192.0.2.21", func(*Cluster) {}, "forward=dr check=/"},
+		{"lvs-pair address=192.0.2.10 servers=192.0.2.21", func(*Cluster) {}, "forward=dr check=http path=/ status=200-499"},
 		{"lvs-pair address=192.0.2.10 servers=10.1.0.21,10.1.0.22 gateway=10.1.0.254 port=25", func(*Cluster) {}, "forward=masq check=tcp"},
 	} {
 		cluster := debianPair()

@@ -131,10 +131,11 @@ func (v *Values) sharesMachineWith(nodes string) bool {
 // Syncs reports whether the standby keeps a copy of the connection table.
 func (v *Values) Syncs() bool { return v.NIC != "" && v.Beside == "" }
 
-// findPage detects the variable check: on port 80, the directors fetch the page "/".
+// findPage detects the variable check: on port 80, the directors fetch the page "/". A refusal passes, as in a farm: the owner
+// may have closed the site for the directors, and not for everybody.
 func (v *Values) findPage() string {
 	if v.Port == 80 {
-		return "/"
+		return "http path=/ status=200-499"
 	}
 	return ""
 }
