@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"time"
@@ -150,12 +149,9 @@ func (k synProbe) await(nic *os.File) Answer {
 	}
 }
 
+// listens reports whether a local port accepts connections. Its protocol is not known, so the server must not see the attempt.
 func listens(server netip.AddrPort) bool {
-	conn, err := net.DialTimeout("tcp", server.String(), connectTimeout)
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil
+	return Touch(context.Background(), server) == nil
 }
 
 const flagFIN, flagSYN, flagReset, flagACK = 0x01, 0x02, 0x04, 0x10
