@@ -194,6 +194,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 			standby.ServedAdminPath: d.standby.ServedHandler(),
+			inspect.PagesAdminPath:  machine.PagesHandler(),
 			templatejob.AdminPath:   d.jobs.AdminHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),

@@ -99,6 +99,16 @@ func (s Spec) AsksTarget() bool {
 	return !slices.Contains([]Kind{None, Script, File}, s.Kind) && !s.ConnectTo.IsValid()
 }
 
+// AsksForPage reports whether the check is an HTTP request.
+func (s Spec) AsksForPage() bool { return s.Kind == Page || s.Kind == HTTP || s.Kind == HTTPS }
+
+// IsThorough reports whether the check has the server do what a client would. A request for the default site's front page
+// does not count.
+func (s Spec) IsThorough() bool {
+	asksDefaultSite := s.AsksForPage() && s.Path == "/" && s.Host == ""
+	return !asksDefaultSite && !slices.Contains([]Kind{"", None, TCP, Alive, Ping, File}, s.Kind)
+}
+
 // Timing says when a server is probed, and how many results change the verdict.
 type Timing struct {
 	Interval   time.Duration

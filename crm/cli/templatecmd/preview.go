@@ -17,6 +17,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/config/cib"
 	"systole/crm/config/redact"
+	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 	"systole/resources/plaintext"
@@ -38,6 +39,7 @@ type preview struct {
 	effect        string
 	fencingSetup  []string // the arguments of "crm cluster fencing setup", if that must run first
 	isRemoval     bool     // the command is --remove
+	pages         string   // the pages that the cluster will watch, as lines
 }
 
 // previewRollout completes a plan with what only the machines' files and the CIB can tell.
@@ -45,6 +47,9 @@ func (s *session) previewRollout(ctx context.Context, goal template.Goal, r temp
 	p := preview{
 		Rollout: r, siteKey: r.Site.Names().Key(), choices: s.choices, fencingSetup: r.Site.FencingSetup(s.Cluster),
 		updateSteps: map[string][]string{}, fileDiffs: map[string]string{},
+	}
+	if !r.Loaded && !r.Lost {
+		p.pages = s.previewPages(ctx, r.Site)
 	}
 	if r.Rebuilds {
 		edit, err := r.Site.Rebuilding(s.Cluster)
@@ -71,6 +76,20 @@ func (s *session) previewRollout(ctx context.Context, goal template.Goal, r temp
 		}
 	}
 	return p, nil
+}
+
+// previewPages has the machines request the pages of a new site. The plan does not depend on the answers.
+func (s *session) previewPages(ctx context.Context, site template.Site) string {
+	if site.Pages.Nodes == nil {
+		return ""
+	}
+	found, _ := inspect.ClusterPages(ctx, s.client, site.Pages) // a daemon that has not been reloaded may not know the question
+	for i, m := range found {
+		if m.Error != "" {
+			found[i].Error = cmp.Or(s.Blocker(m.Node), m.Error) // another release, for example
+		}
+	}
+	return template.PagesSummary(found)
 }
 
 // mirrorSecret matches DRBD's shared secret, which a diff may show as the context of a changed line.
@@ -214,6 +233,7 @@ func (s *session) printPlan(p preview) {
 	if p.Handover != nil {
 		fmt.Fprintln(out, p.Handover.Data)
 	}
+	fmt.Fprint(out, p.pages)
 	if setsUpSite {
 		fmt.Fprintln(out, p.Site.FailoverSummary(s.Cluster))
 	}

@@ -179,6 +179,11 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	m.Units, unitsErr = units(ctx, q.Units)
 	m.DRBD, _ = output(ctx, "/sbin/modinfo", "--field", "version", "drbd") // most machines have none
 	m.Services, servicesErr = services(ctx, q.Services)
+	for _, real := range m.Services {
+		for i := range real {
+			real[i].HTTPPorts = httpPorts(ctx, real[i])
+		}
+	}
 	m.Dirs = dirs(q.Dirs)
 	m.Writes = l.writes(ctx, q, m.Services)
 	m.Volumes = volumes(q.Volumes)

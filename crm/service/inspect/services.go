@@ -26,6 +26,8 @@ type Service struct {
 	FollowsAddresses bool `json:"follows_addresses,omitempty"`
 	// Programs are the file names of what the unit starts, and of its main process. Releases up to 1.4.0 report none.
 	Programs []string `json:"programs,omitempty"`
+	// HTTPPorts are the ports at which a web server has a site. It may lack 80 and 443. Releases up to 1.5.0 report none.
+	HTTPPorts []uint16 `json:"http_ports,omitempty"`
 
 	after []string // the units that must start before this one
 }

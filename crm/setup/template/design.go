@@ -65,6 +65,8 @@ type Design struct {
 	SharedWith  []netip.Addr
 	// Trials are the configuration's health checks, which are tested before anything is changed.
 	Trials []Trial
+	// Pages asks for the pages that the cluster will watch at the site's address. It is zero if the site has a monitor for them.
+	Pages inspect.PagesQuestion
 }
 
 // Needs is what a site requires of each of its machines.

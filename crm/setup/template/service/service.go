@@ -146,6 +146,10 @@ func (v *Values) Design() (template.Design, error) {
 			"For that, add a check such as check=alive."
 	}
 	d.Units = v.memberUnits()
+	if d.Units != nil {
+		at := netip.AddrPortFrom(v.Address, v.Port)
+		d.Pages = inspect.PagesQuestion{Nodes: []string{v.From}, At: at, Check: string(v.Checked()), Units: d.Units}
+	}
 	if v.Exports != nil {
 		d.Packages = []template.Package{template.NFSServer}
 		d.Modules = []string{"nfsd"}

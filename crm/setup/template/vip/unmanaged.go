@@ -59,6 +59,7 @@ func (v *Values) unmanagedDesign() (template.Design, error) {
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
+	d.Pages = v.pagesQuestion()
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
 	case unchecked: // there is nothing to try

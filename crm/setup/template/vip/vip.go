@@ -12,6 +12,7 @@ import (
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
+	"systole/crm/service/inspect"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 )
@@ -141,6 +142,13 @@ func (v *Values) clientPorts() []template.ClientPort {
 	return template.ClientPorts(v.Port, v.Check)
 }
 
+func (v *Values) pagesQuestion(units ...string) inspect.PagesQuestion {
+	return inspect.PagesQuestion{
+		Nodes: v.Nodes.List(), At: netip.AddrPortFrom(v.Address, v.Port), Check: string(v.Checked()),
+		HasOnlyThatPort: v.AddressMeta() != "", Units: units,
+	}
+}
+
 // configuration renders the crm script. meta has extra meta attributes for the unit, each after a space.
 func (v *Values) configuration(meta string) string {
 	return texts.Render("vip.crm", struct {
@@ -162,6 +170,7 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
+	d.Pages = v.pagesQuestion(template.UnitName(v.Unit))
 	if v.Clone == "" {
 		d.Units = []string{v.Unit}
 		d.Disabled = []string{v.Unit}
