@@ -3,10 +3,13 @@ package template
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"systole/agents/support/check"
+	"systole/crm/readiness"
+	"systole/crm/service/inspect"
 	"systole/crm/setup/template/form"
 	"systole/resources/servers"
 )
@@ -57,7 +60,7 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 		Name: CheckVariable, Value: form.Bind(c, checkKind),
 		Meaning: `a page such as /health or https:/readyz, or any other health check, such as tcp, pgsql or ` +
 			`"dns name=example.org"; "alive" tests that the server is not hung; "auto" is alive for nginx, HAProxy ` +
-			`and Apache, and none for other units`,
+			`and Apache at an HTTP port, and none for other units`,
 		Default: string(AutoCheck), Asked: form.Never, Find: find, DependsOn: PortVariable, Update: update,
 	}
 }
@@ -84,6 +87,32 @@ func (c Check) ForUnit(unit string) Check {
 	}
 	return NoCheck
 }
+
+// CheckOfUnknownPort returns the check that a new site gets in place of [AutoCheck], or "" if that may stay. unit is "" for a
+// server that the cluster does not run.
+//
+// [AliveCheck] opens a real connection, which a proxy passes on, and MariaDB blocks a host after 100 that end without a login.
+// So it is the default only at a port whose protocol is known. [TCPCheck] is never seen by the server, and adds nothing to the
+// monitor of a unit.
+func (c Cluster) CheckOfUnknownPort(unit string, port uint16) Check {
+	hasSiteThere := func(m inspect.Machine) bool {
+		return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(m.Services))...), func(s inspect.Service) bool {
+			return s.Name == UnitName(unit) && slices.Contains(s.HTTPPorts, port)
+		})
+	}
+	switch {
+	case port == 0, readiness.Port{Number: port}.IsWeb(), unit == "" && port == DNSPort:
+		return ""
+	case unit == "":
+		return TCPCheck
+	case !slices.Contains(Proxies(), UnitName(unit)), c.Any(hasSiteThere):
+		return ""
+	}
+	return NoCheck
+}
+
+// Proxies returns the units of the web servers that can also pass on a protocol other than HTTP.
+func Proxies() []string { return Without(servers.Units(servers.Web), servers.Apache.Units) }
 
 // IsDNSServer reports whether a unit is a well-known DNS server. A new site gives it [AliveCheck], which resolves no
 // name: a resolver that has lost its upstream servers would fail any query, on all machines.

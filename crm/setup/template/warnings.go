@@ -17,6 +17,10 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("tiebreaker=%s has no effect, because the cluster keeps its options; "+
 			"set the property two-node-tiebreaker yourself", cmp.Or(chosen, "none")))
 	}
+	if slices.ContainsFunc(s.Trials, Trial.mayBlockDatabase) {
+		warnings = append(warnings, "the check alive opens connections without a login, and MariaDB and MySQL block a machine "+
+			"after 100 of them, also behind a proxy; specify check=mysql or check=tcp")
+	}
 	return slices.Concat(warnings, s.VoteWarnings(c), s.evaluateTrials(c).warnings, s.Values.Warnings(c))
 }
 

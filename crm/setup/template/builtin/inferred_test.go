@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -48,5 +49,37 @@ func TestSettingsOfPHPAreCompared(t *testing.T) {
 		if err != nil || slices.Contains(site.SameFiles, dir) != unusual || strings.Contains(site.Answers.Text, dir) != unusual {
 			t.Errorf("%s: compares %q (%v), and saves\n%s", dir, site.SameFiles, err, site.Answers.Text)
 		}
+	}
+}
+
+func TestDefaultCheckSendsNothingToAnUnknownProtocol(t *testing.T) {
+	c := debianPair()
+	for i := range c.Machines {
+		c.Machines[i].Services = map[string][]inspect.Service{"haproxy": {{Name: "haproxy", HTTPPorts: []uint16{8080}}}}
+	}
+	for _, tc := range []struct{ template, given, want string }{
+		{"vip", "service=haproxy port=3306", "none"},
+		{"vip", "service=haproxy port=3306 check=alive", "alive"},
+		{"vip", "service=haproxy port=8080", "auto"},
+		{"vip", "service=haproxy port=443", "auto"},
+		{"vip", "service=apache2 port=8000", "auto"},
+		{"vip", "service=redis port=6379", "auto"},
+		{"vip", "service=none port=3306", "tcp"},
+		{"vip", "service=none port=443", "auto"},
+		{"service", "name=db units=haproxy dirs=/srv/db storage=nas:/db port=3306", "none"},
+		{"service", "name=db units=haproxy dirs=/srv/db storage=nas:/db port=8080", "auto"},
+	} {
+		tmpl := find(tc.template)
+		answers, err := parse(tmpl, strings.Fields("address=192.0.2.10 fencing=none "+tc.given))
+		if err == nil {
+			_, err = tmpl.Choose(answers, *c, nil)
+		}
+		if err != nil || answers["check"] != tc.want {
+			t.Errorf("%s %s: got check=%s (%v), want %s", tc.template, tc.given, answers["check"], err, tc.want)
+		}
+	}
+	site, _, _ := planned(c, "vip address=192.0.2.10 fencing=none service=haproxy port=3306 check=alive")
+	if got := fmt.Sprint(site.Warnings(*c)); !strings.Contains(got, "block a machine") {
+		t.Errorf("got the warnings %s", got)
 	}
 }

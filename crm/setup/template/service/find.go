@@ -174,10 +174,15 @@ func (f finder) port() string {
 	return ""
 }
 
-// check chooses alive for a new DNS server. It detects nothing for a loaded service, whose answers must not change.
+// check chooses alive for a new DNS server, and none for a proxy's port of unknown protocol. It detects nothing for a loaded
+// service, whose answers must not change.
 func (f finder) check() string {
-	if template.IsDNSServer(f.CheckedUnit()) && f.Port == template.DNSPort && !f.c.Has(f.Names().Group()) {
+	switch unit := f.CheckedUnit(); {
+	case unit == "", f.c.Has(f.Names().Group()):
+		return ""
+	case template.IsDNSServer(unit) && f.Port == template.DNSPort:
 		return string(template.AliveCheck)
+	default:
+		return string(f.c.CheckOfUnknownPort(unit, f.Port))
 	}
-	return ""
 }

@@ -25,9 +25,11 @@ func (v *Values) Questions(template.Cluster) inspect.Questions {
 	q := inspect.Questions{
 		Units: slices.Concat(servers.Units(servers.Web), servers.Units(servers.DNS)),
 		Ports: []uint16{httpPort, httpsPort, template.DNSPort},
+		// The check is detected from their sites, and the first inspection comes before the unit is known.
+		Services: template.Proxies(),
 	}
 	if v.Unit != "" {
-		q.Services = []string{template.UnitName(v.Unit)}
+		q.Services = template.Union(q.Services, []string{template.UnitName(v.Unit)})
 	}
 	return q
 }
@@ -117,7 +119,10 @@ func (f finder) check() string {
 	if f.Port == httpPort && f.missesPort(httpPort) {
 		return string(template.NoCheck)
 	}
-	return ""
+	if f.c.Has(f.Names().ID(catalog.VIP)) {
+		return ""
+	}
+	return string(f.c.CheckOfUnknownPort(f.Unit, f.Port))
 }
 
 func (f finder) follow() string {
