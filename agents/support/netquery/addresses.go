@@ -226,3 +226,14 @@ func FirstWithSubnetOf(all []Address, ip netip.Addr) (Address, bool) {
 	}
 	return all[i], true
 }
+
+// OwnBeside returns this machine's own address in the subnet of a virtual IP. It is invalid if there is none, and after an error.
+func OwnBeside(virtual netip.Addr) netip.Addr {
+	around, _ := AllWithSubnetOf(virtual)
+	for _, a := range around {
+		if a.IP != virtual {
+			return a.IP
+		}
+	}
+	return netip.Addr{}
+}

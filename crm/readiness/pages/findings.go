@@ -181,7 +181,7 @@ func listPages(pages []*page, describe func(*page) string) string {
 func (w *Watch) provesService() bool {
 	const redirects = 1 // between DefaultSite and Certificate
 	needed, reached := 0, -1
-	if slices.ContainsFunc(w.sitesAtPorts(), func(s Site) bool { return s.IsPattern }) {
+	if w.hasPatterns {
 		needed = 2 * int(Certificate)
 	}
 	for _, p := range lists.Filter(w.pages, func(p *page) bool { return p.Protocol != visit.Handshake }) {
@@ -238,34 +238,6 @@ func countSites(n int) string {
 		return "1 site is"
 	}
 	return fmt.Sprint(n, " sites are")
-}
-
-// sitesAtPorts returns the holder's sites that clients reach at the address.
-func (w *Watch) sitesAtPorts() []Site {
-	return lists.Filter(w.offer.Sites, func(s Site) bool {
-		return slices.ContainsFunc(w.survey.Ports, func(o readiness.Observation) bool { return !o.UDP && s.isAt(w.address.IP(), o.Number) })
-	})
-}
-
-// countLeftOut counts the sites of which no page is requested, not even by a monitor.
-func (w *Watch) countLeftOut() (n int) {
-	asked := map[string]bool{w.address.declaredName(): true}
-	for _, p := range lists.Filter(w.pages, func(p *page) bool { return p.IsPage() }) {
-		asked[p.Name] = true
-	}
-	sites := w.sitesAtPorts()
-	for _, s := range sites {
-		isNamed := s.Name != "" && !s.FromCertificate
-		if s.IsPattern || isNamed && !asked[s.Name] && !slices.ContainsFunc(s.Aliases, func(name string) bool { return asked[name] }) {
-			asked[s.Name] = true // a site may have one entry for each port
-			n++
-		}
-	}
-	isMonitored := func(o readiness.Observation) bool { return w.address.isMonitored(o.Port) }
-	if n == 1 && w.address.declaredName() == "" && slices.ContainsFunc(w.survey.Ports, isMonitored) {
-		return 0 // the monitor has no name to ask for, and gets the only site
-	}
-	return n
 }
 
 // judgeStandby returns the [readiness.Ports] finding. A page that fails on the holder too is not the standby's fault.

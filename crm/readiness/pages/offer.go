@@ -49,3 +49,9 @@ func (s Site) hasName(name string) bool { return s.Name == name || slices.Contai
 func (s Site) isAt(address netip.Addr, port uint16) bool {
 	return slices.ContainsFunc(s.Listens, func(l Listen) bool { return l.covers(address, port) })
 }
+
+// DiffersByAddress reports whether a port leads to other sites at one address than at another. That is so if a site names one of
+// them, as in <VirtualHost 192.0.2.10:80>.
+func DiffersByAddress(sites []Site, one, other netip.Addr, port uint16) bool {
+	return slices.ContainsFunc(sites, func(s Site) bool { return s.isAt(one, port) != s.isAt(other, port) })
+}

@@ -88,27 +88,29 @@ func (w *Watch) plan(now time.Time) {
 		worked[entry] = true
 	}
 	w.pages = nil
+	var ports []readiness.Port
+	var requested []Page
 	for _, port := range w.survey.Ports {
+		ports = append(ports, port.Port)
 		for _, wanted := range At(w.address, port.Port, sites) {
 			p := cmp.Or(old[wanted.Request], &page{url: wanted.URL(w.address.IP()), added: now, on: map[string]check{}})
 			p.Page, p.port, p.hasWorked, p.nameHasMatched = wanted, port, worked[p.url], worked[p.url+byName]
-			w.pages = append(w.pages, p)
+			w.pages, requested = append(w.pages, p), append(requested, wanted)
 		}
 	}
 	w.findLackingSites()
-	w.leftOut = w.countLeftOut()
+	w.leftOut = CountLeftOut(w.address, ports, w.offer.Sites, requested)
+	w.hasPatterns = slices.ContainsFunc(sitesAtPorts(w.address, ports, w.offer.Sites), func(s Site) bool { return s.IsPattern })
 }
 
-// findBoundPorts returns the ports at which a standby's own address leads to other sites than the virtual IP does. That is so
-// if a site names one of those addresses, as in <VirtualHost 192.0.2.10:80>.
+// findBoundPorts returns the ports at which a standby's own address leads to other sites than the virtual IP does.
 func (w *Watch) findBoundPorts(s StandbySurvey) (ports []uint16) {
 	sites, own := w.offer.Sites, w.survey.Own // if the standby's are not known, they are taken to be like the holder's
 	if s.Offer != nil {
 		sites, own = s.Offer.Sites, s.Own
 	}
 	for _, o := range s.Ports {
-		differs := func(site Site) bool { return site.isAt(w.address.IP(), o.Number) != site.isAt(own, o.Number) }
-		if slices.ContainsFunc(sites, differs) {
+		if DiffersByAddress(sites, w.address.IP(), own, o.Number) {
 			ports = append(ports, o.Number)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"systole/crm/readiness"
+	"systole/crm/view/lists"
 	"systole/resources/servers"
 	"systole/resources/visit"
 )
@@ -168,4 +169,30 @@ func sourceOf(a Address, s Site) Source {
 		return Configuration
 	}
 	return DefaultSite
+}
+
+// sitesAtPorts returns the sites that clients reach at some ports of an address.
+func sitesAtPorts(a Address, ports []readiness.Port, sites []Site) []Site {
+	return lists.Filter(sites, func(s Site) bool {
+		return slices.ContainsFunc(ports, func(p readiness.Port) bool { return !p.UDP && s.isAt(a.IP(), p.Number) })
+	})
+}
+
+// CountLeftOut counts the sites at some ports of which no page is requested, not even by a monitor.
+func CountLeftOut(a Address, ports []readiness.Port, sites []Site, requested []Page) (n int) {
+	isCounted := map[string]bool{a.declaredName(): true}
+	for _, p := range lists.Filter(requested, Page.IsPage) {
+		isCounted[p.Name] = true
+	}
+	for _, s := range sitesAtPorts(a, ports, sites) {
+		isNamed := s.Name != "" && !s.FromCertificate
+		if s.IsPattern || isNamed && !isCounted[s.Name] && !slices.ContainsFunc(s.Aliases, func(name string) bool { return isCounted[name] }) {
+			isCounted[s.Name] = true // a site may have one entry for each port
+			n++
+		}
+	}
+	if n == 1 && a.declaredName() == "" && slices.ContainsFunc(ports, a.isMonitored) {
+		return 0 // the monitor has no name to ask for, and gets the only site
+	}
+	return n
 }

@@ -101,11 +101,14 @@ type Effects struct {
 
 // Watch is the state of the checks of one address on its holder. Make it with [New] when the address arrives.
 type Watch struct {
-	address  Address
-	past     History
-	arrived  time.Time
-	pages    []*page
-	leftOut  int // the number of sites without a page
+	address Address
+	past    History
+	arrived time.Time
+	pages   []*page
+	// leftOut is the number of sites without a page. hasPatterns is true if one of them has only wildcards as names.
+	leftOut     int
+	hasPatterns bool
+
 	holder   *machine
 	standbys []*machine
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -88,12 +87,7 @@ func (q PagesQuestion) address() pages.Address {
 	a := pages.Address{}
 	a.Address.Address = q.At.Addr()
 	spec, _ := check.Parse(q.Check) // the template has validated it
-	host := url.URL{Host: cmp.Or(spec.SNI, spec.Host)}
-	asksThisPort := spec.Port == 0 || spec.Port == q.At.Port()
-	a.Monitors = map[uint16]pages.Monitor{q.At.Port(): {
-		Host: host.Hostname(), SpeaksHTTP: asksThisPort && spec.AsksForPage(), SpeaksTLS: asksThisPort && spec.TLS,
-		IsThorough: spec.IsThorough(),
-	}}
+	a.Monitors = map[uint16]pages.Monitor{q.At.Port(): usage.MonitorOf(spec, q.At.Port())}
 	return a
 }
 
@@ -118,9 +112,8 @@ func (q PagesQuestion) ports(listeners []footprint.Listener, units []Service) (a
 
 // ownAddress returns this machine's address in the subnet of a virtual IP, or else the loopback address.
 func ownAddress(virtual netip.Addr) netip.Addr {
-	around, _ := netquery.AllWithSubnetOf(virtual) // after an error the list is empty
-	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
-		return around[i].IP
+	if own := netquery.OwnBeside(virtual); own.IsValid() {
+		return own
 	}
 	if virtual.Is4() {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
@@ -156,7 +149,11 @@ func sitesOf(ctx context.Context, workloads []readiness.Workload) (sites []pages
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the unit of %s: %w", w.Server.Title, err)
 		}
-		offer, err := server.Offer(ctx)
+		read := server.OfferInFiles
+		if server.CanBeAsked() {
+			read = server.Offer
+		}
+		offer, _, err := read(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the sites of %s: %w", w.Server.Title, err)
 		}
@@ -182,7 +179,7 @@ func (m pageSource) pages(ctx context.Context, a pages.Address) Pages {
 	}
 	ctx, cancel := context.WithTimeout(ctx, allPagesTimeout)
 	defer cancel()
-	found := Pages{Results: make([]PageResult, len(all)), LeftOut: m.countLeftOut(a.IP(), all)}
+	found := Pages{Results: make([]PageResult, len(all)), LeftOut: pages.CountLeftOut(a, m.ports, m.sites, all)}
 	turns := make(chan struct{}, parallelPages)
 	var running sync.WaitGroup
 	for i, page := range all {
@@ -224,27 +221,7 @@ func (m pageSource) request(all context.Context, virtual netip.Addr, r visit.Req
 // showsSameSites reports whether a port of the machine's own address leads to the same sites as that of the virtual IP.
 func (m pageSource) showsSameSites(virtual netip.Addr, port uint16) bool {
 	listens := slices.ContainsFunc(m.listeners, func(l footprint.Listener) bool { return l.Blocks(netip.AddrPortFrom(m.own, port)) })
-	return listens && !slices.ContainsFunc(m.sites, func(s pages.Site) bool { return isAt(s, virtual, port) != isAt(s, m.own, port) })
-}
-
-func isAt(s pages.Site, address netip.Addr, port uint16) bool {
-	return slices.ContainsFunc(s.Listens, func(l pages.Listen) bool { return l.Port == port && (!l.Addr.IsValid() || l.Addr == address) })
-}
-
-// countLeftOut counts the sites at the client ports that have none of the requested pages.
-func (m pageSource) countLeftOut(virtual netip.Addr, requested []pages.Page) (n int) {
-	seen := map[string]bool{}
-	for _, p := range requested {
-		seen[p.Name] = true
-	}
-	for _, s := range m.sites {
-		isOffered := slices.ContainsFunc(m.ports, func(p readiness.Port) bool { return isAt(s, virtual, p.Number) })
-		if isOffered && (s.IsPattern || s.Name != "" && !s.FromCertificate && !seen[s.Name]) {
-			seen[s.Name] = true // a site may have one entry for each port
-			n++
-		}
-	}
-	return n
+	return listens && !pages.DiffersByAddress(m.sites, virtual, m.own, port)
 }
 
 // httpPorts returns the ports at which a web server's configuration has an HTTP site. The browsers' ports need no such proof,

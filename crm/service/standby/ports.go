@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"systole/crm/control/risk"
 	"systole/crm/readiness"
 	"systole/crm/readiness/pages"
+	"systole/crm/service/standby/usage"
 	"systole/crm/view/lists"
 	"systole/resources/plaintext"
 	"systole/resources/servers"
@@ -163,7 +163,7 @@ func forwardedPort(v config.Virtual) readiness.Port {
 // checksFrontPage reports whether a director requests the front page of a real server, and needs no login for it.
 func checksFrontPage(r config.Real) bool {
 	return slices.ContainsFunc(r.Checks, func(s check.Spec) bool {
-		return asksForPage(s) && s.Path == "/" && s.Port == 0 && s.User == "" && s.Headers == nil
+		return s.AsksForPage() && s.Path == "/" && s.Port == 0 && s.User == "" && s.Headers == nil
 	})
 }
 
@@ -171,10 +171,6 @@ func checksFrontPage(r config.Real) bool {
 func specAt(a readiness.Address, port uint16) check.Spec {
 	spec, _ := check.Parse(a.Checks[port].Text)
 	return spec
-}
-
-func asksForPage(spec check.Spec) bool {
-	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
 }
 
 // isRealRequest reports whether a check has the server do something for a client.
@@ -186,14 +182,7 @@ func isRealRequest(spec check.Spec) bool {
 func withMonitors(a readiness.Address) pages.Address {
 	monitors := map[uint16]pages.Monitor{}
 	for port := range a.Checks {
-		spec := specAt(a, port)
-		host := url.URL{Host: cmp.Or(spec.SNI, spec.Host)}
-		asksThisPort := spec.Port == 0 || spec.Port == port
-		asksDefaultSite := asksForPage(spec) && spec.Path == "/" && spec.Host == ""
-		monitors[port] = pages.Monitor{
-			Host: host.Hostname(), SpeaksHTTP: asksThisPort && asksForPage(spec), SpeaksTLS: asksThisPort && spec.TLS,
-			IsThorough: isRealRequest(spec) && !asksDefaultSite,
-		}
+		monitors[port] = usage.MonitorOf(specAt(a, port), port)
 	}
 	return pages.Address{Address: a, Monitors: monitors}
 }
@@ -204,7 +193,7 @@ func withMonitors(a readiness.Address) pages.Address {
 func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 	for number, own := range a.Checks {
 		spec := specAt(a, number)
-		asksManager := own.Primary && asksForPage(spec) && spec.Port == 0
+		asksManager := own.Primary && spec.AsksForPage() && spec.Port == 0
 		mayBeDefault := number == 80 && spec.Port != 0 && spec.Port != number
 		asksPort := spec.Kind != "" && spec.Kind != check.Ping && spec.AsksTarget() && number != 0
 		if asksPort && !asksManager && !mayBeDefault {

@@ -153,9 +153,8 @@ func (c *Checker) visit(ctx context.Context, req visitRequest) ([]client.Answer,
 
 // ownAddress returns this machine's own address in the network of a virtual IP, or else the one at which the request arrived.
 func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
-	around, _ := netquery.AllWithSubnetOf(virtual) // after an error the list is empty
-	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
-		return around[i].IP
+	if own := netquery.OwnBeside(virtual); own.IsValid() {
+		return own
 	}
 	local, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
 	at, _ := netip.ParseAddrPort(fmt.Sprint(local))
