@@ -137,8 +137,9 @@ func (c *Checker) refreshOffer(ctx context.Context, source offerSource) (wait fu
 		last := *s
 		go c.recoverPanic(func() {
 			defer o.locked(func() { close(s.refreshed); s.refreshed = nil })
-			if time.Since(last.read) > offerLifetime || !reflect.DeepEqual(last.source, source) || !last.stamps.AreCurrent() {
-				c.readOffer(context.WithoutCancel(ctx), s, source, last.isConfirmed)
+			ctx := context.WithoutCancel(ctx) // other callers wait for it too
+			if time.Since(last.read) > offerLifetime || !reflect.DeepEqual(last.source, source) || !last.stamps.AreCurrent(ctx) {
+				c.readOffer(ctx, s, source, last.isConfirmed)
 			}
 		})
 	}

@@ -17,7 +17,9 @@ import (
 // This file gets the configuration of a web server in one of two ways: from its program, or by following its files.
 
 // infoModules are the places of Apache's mod_info, which prints the configuration as Apache has understood it.
-var infoModules = []string{"/usr/lib/apache2/modules/mod_info.so", "/usr/lib*/httpd/modules/mod_info.so", "/usr/lib64/apache2/mod_info.so"}
+var infoModules = []string{
+	"/usr/lib/apache2/modules/mod_info.so", "/usr/lib*/httpd/modules/mod_info.so", "/usr/lib64/apache2/mod_info.so",
+}
 
 // account is a web server's configuration, with its sources.
 type account struct {

@@ -16,7 +16,8 @@ var (
 		"program", "http-errors", "ring", "log-forward", "cache", "fcgi-app", "crt-store", "traces", "acme"}
 	// hostFetch matches a sample that is the requested name, and captures the method in hdr_beg(host) and the like.
 	hostFetch = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)^(?:%\[)?(?:(?:req\.f?)?hdr(?:_(\w+))?\(host\)|var\(\w+\.host\)|(?:ssl_fc|req[._]ssl)_sni(?:_(\w+))?)`)
+		return regexp.MustCompile(`(?i)^(?:%\[)?(?:(?:req\.f?)?hdr(?:_(\w+))?\(host\)|` +
+			`var\(\w+\.host\)|(?:ssl_fc|req[._]ssl)_sni(?:_(\w+))?)`)
 	})
 	// mapConverter captures the method, the file and the default of map(FILE), map_dom(FILE,DEFAULT) and the like.
 	mapConverter = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`,map(?:_([a-z]+))?\w*\(([^,)]+)(,[^)]+)?\)`) })

@@ -32,7 +32,7 @@ func (s Server) Offer(ctx context.Context) (pages.Offer, Stamps, error) {
 	a.sources = slices.Concat(a.sources, fromFiles.sources)
 	if !ok {
 		mayBeMissing := lists.Filter(fromFiles.named, HasPEMName)
-		return pages.Offer{}, stampAll(slices.Concat(a.sources, s.unit.Settings, mayBeMissing), began), errRejected
+		return pages.Offer{}, s.stampAll(ctx, slices.Concat(a.sources, s.unit.Settings, mayBeMissing), began), errRejected
 	}
 	return s.offerIn(ctx, a, began)
 }
@@ -45,7 +45,7 @@ func (s Server) OfferInFiles(ctx context.Context) (pages.Offer, Stamps, error) {
 	if a.sites == nil { // it is no web server, or its main file is not known
 		c, err := s.configuration(ctx)
 		if err != nil {
-			return pages.Offer{}, nil, err
+			return pages.Offer{}, Stamps{}, err
 		}
 		a.named, a.sources = c.paths, slices.Concat(a.sources, s.Config, c.files)
 	}
@@ -65,7 +65,7 @@ func (s Server) offerIn(ctx context.Context, a account, began time.Time) (pages.
 			sources = append(sources, dir)
 		}
 	}
-	return o, stampAll(sources, began), ctx.Err()
+	return o, s.stampAll(ctx, sources, began), ctx.Err()
 }
 
 // sitesOnlyIn returns a site for each plain name of a certificate that none of some sites has, at all of their ports for TLS.
@@ -89,7 +89,8 @@ func sitesOnlyIn(certificate *x509.Certificate, sites []pages.Site) (more []page
 
 // DocumentRoots returns the directories of a well-known web server's pages, unless they are on shared storage.
 func (s Server) DocumentRoots(ctx context.Context) ([]string, error) {
-	dirs := slices.DeleteFunc(s.accountFromFiles(ctx).allRoots(), func(dir string) bool { return !s.isPrerequisite(dir) || isInvalidPattern(dir) })
+	dirs := s.accountFromFiles(ctx).allRoots()
+	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !s.isPrerequisite(dir) || isInvalidPattern(dir) })
 	return lists.SortedSet(withTargets(dirs)), ctx.Err()
 }
 

@@ -52,7 +52,8 @@ func TestRealServersTellTheirSites(t *testing.T) {
 		kind       servers.Server
 		main, site string
 	}{
-		"nginx": {servers.Nginx, "pid DIR/pid; error_log DIR/log; events {} http { access_log off; server { listen unix:DIR/s; include sites/*; } }",
+		"nginx": {servers.Nginx, "pid DIR/pid; error_log DIR/log; events {} " +
+			"http { access_log off; server { listen unix:DIR/s; include sites/*; } }",
 			"server_name shop.example;"},
 		"apache2": {servers.Apache, `LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so
 			LoadModule macro_module /usr/lib/apache2/modules/mod_macro.so
@@ -64,7 +65,8 @@ func TestRealServersTellTheirSites(t *testing.T) {
 			</VirtualHost>
 			</Macro>
 			Include DIR/sites/*`, "Use Site shop.example"},
-		"haproxy": {servers.HAProxy, "listen web\nmode http\nbind :80\nacl ours hdr(host) -f DIR/sites/shop\nserver a 127.0.0.1:1\n", "shop.example\n"},
+		"haproxy": {servers.HAProxy, "listen web\nmode http\nbind :80\nacl ours hdr(host) -f DIR/sites/shop\nserver a 127.0.0.1:1\n",
+			"shop.example\n"},
 	} {
 		t.Run(program, func(t *testing.T) {
 			if footprint.Program(program) == "" || os.Getuid() != 0 {
@@ -73,10 +75,10 @@ func TestRealServersTellTheirSites(t *testing.T) {
 			s, dir := webServer(t, row.kind, map[string]string{"main": row.main, "sites/shop": row.site})
 			time.Sleep(2 * clockTick)
 			offer, stamps, err := s.Offer(t.Context())
-			if err != nil || !s.CanBeAsked() || offer.Sites[0].Name != "shop.example" || !stamps.AreCurrent() {
+			if err != nil || !s.CanBeAsked() || offer.Sites[0].Name != "shop.example" || !stamps.AreCurrent(t.Context()) {
 				t.Fatalf("got %+v, %v", offer, err)
 			}
-			if write(t, dir+"/sites/shop", "\n"); stamps.AreCurrent() {
+			if write(t, dir+"/sites/shop", "\n"); stamps.AreCurrent(t.Context()) {
 				t.Error("the edit of an included file is not noticed")
 			}
 			write(t, dir+"/main", "secret nonsense\n")
@@ -99,10 +101,10 @@ func TestConfigurationOnSharedStorage(t *testing.T) {
 	time.Sleep(2 * clockTick)
 	offer, stamps, err := s.OfferInFiles(t.Context())
 	expectSites(t, offer.Sites, "shop.example :443s", "blog.example? :443s")
-	if err != nil || len(offer.Certificates) != 1 || !stamps.AreCurrent() {
+	if err != nil || len(offer.Certificates) != 1 || !stamps.AreCurrent(t.Context()) {
 		t.Errorf("got %+v, %v", offer, err)
 	}
-	if write(t, dir+"/shared/sites/new", ""); stamps.AreCurrent() {
+	if write(t, dir+"/shared/sites/new", ""); stamps.AreCurrent(t.Context()) {
 		t.Error("a new site is not noticed")
 	}
 	if c, _ := s.configuration(t.Context()); !slices.Contains(c.moved, "/absent/shop.key") || slices.Contains(c.moved, "/absent/old.key") {
@@ -121,5 +123,14 @@ func TestAnotherUsersServerIsNotRun(t *testing.T) {
 	unprivileged.unit.IsUnprivileged, wrapped.unit.Start.Path = true, "/usr/bin/podman"
 	if !s.CanBeAsked() || unprivileged.CanBeAsked() || wrapped.CanBeAsked() {
 		t.Error("want only the server's own program to be run, and only if it starts as root")
+	}
+}
+
+func TestAChildStampsAlike(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir+"/a b", "")
+	got := stampInChild(t.Context(), map[string]stamp{dir + "/a b": {}, dir + "/absent": {inode: 1}})
+	if len(got) != 2 || got[dir+"/a b"] != stampOf(dir+"/a b") || got[dir+"/absent"] != (stamp{}) {
+		t.Errorf("got %v", got)
 	}
 }

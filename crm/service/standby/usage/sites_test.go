@@ -14,7 +14,8 @@ import (
 func describe(sites []pages.Site) string {
 	var lines []string
 	for _, s := range sites {
-		words := append([]string{s.Name + map[bool]string{true: "~"}[s.IsPattern] + map[bool]string{true: "?"}[s.FromCertificate]}, s.Aliases...)
+		marks := map[bool]string{true: "~"}[s.IsPattern] + map[bool]string{true: "?"}[s.FromCertificate]
+		words := append([]string{s.Name + marks}, s.Aliases...)
 		for _, l := range s.Listens {
 			host := strings.TrimSuffix(l.Addr.String(), "invalid IP")
 			words = append(words, fmt.Sprint(host, ":", l.Port, map[bool]string{true: "s"}[l.TLS]))
@@ -192,5 +193,6 @@ func FuzzOutputs(f *testing.F) {
 			t.Errorf("%q has a relative path", paths)
 		}
 		splitGrepOutput(output)
+		parseStamps(output)
 	})
 }
