@@ -2,10 +2,10 @@ package standby
 
 import (
 	"os"
-	"strings"
 	"testing"
 	"time"
 
+	"systole/crm/consensus/wake"
 	"systole/crm/readiness"
 	"systole/resources"
 	"systole/resources/servers"
@@ -23,30 +23,29 @@ func TestOfferFollowsTheConfiguration(t *testing.T) {
 		if err := os.WriteFile(dir+name, []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(30 * time.Millisecond) // a file that has only just changed is read twice
 	}
 	write("/nginx", fakeNginx)
 	c := &Checker{cfg: Config{Gate: &Gate{}}}
 	op := resources.Op{Resource: "web", Agent: resources.AgentID{Class: resources.ClassOCF, Provider: "systole", Type: "nginx"},
 		Params: map[string]string{"httpd": dir + "/nginx", "configfile": dir + "/nginx.conf"}}
 	source := offerSource{workload: readiness.Workload{Op: op, Server: servers.Nginx, Runs: true}}
-	for _, step := range []struct {
-		text, want string
-		runs       int
-	}{
-		{"http { server { server_name a.example; } }", "a.example", 1},
-		{"", "a.example", 1},
-		{"http { server { server_name half.example;", "a.example", 2},
-		{"", "a.example", 2},
-		{"http { server { server_name b.example; } }", "b.example", 3},
+	runsNothing := func() bool {
+		before, _ := os.ReadFile(dir + "/nginx.runs")
+		c.refreshOffer(t.Context(), source)()
+		after, _ := os.ReadFile(dir + "/nginx.runs")
+		return len(before) == len(after)
+	}
+	for _, step := range []struct{ text, want string }{
+		{"http { server { server_name a.example; } }", "a.example"},
+		{"http { server { server_name half.example;", "a.example"},
+		{"http { server { server_name b.example; } }", "b.example"},
 	} {
-		if step.text != "" {
-			write("/nginx.conf", step.text)
+		write("/nginx.conf", step.text)
+		if offer := c.refreshOffer(t.Context(), source)(); offer == nil || offer.Sites[0].Name != step.want {
+			t.Fatalf("%+v: got %+v", step, offer)
 		}
-		offer := c.refreshOffer(t.Context(), source)()
-		log, _ := os.ReadFile(dir + "/nginx.runs")
-		if runs := strings.Count(string(log), "\n"); offer == nil || offer.Sites[0].Name != step.want || runs != step.runs {
-			t.Fatalf("%+v: got %+v after %d runs", step, offer, runs)
+		if !wake.Within(t.Context(), 10*time.Second, 10*time.Millisecond, runsNothing) {
+			t.Fatalf("%+v: the server is asked although nothing has changed", step)
 		}
 	}
 

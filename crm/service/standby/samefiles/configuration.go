@@ -72,8 +72,8 @@ func ReadConfiguration(ctx context.Context, scope Scope) (texts []Text) {
 	return texts
 }
 
-// LooksUnused reports whether the path alone shows that a server is unlikely to load a file.
-func LooksUnused(path string) bool {
+// HasUnusedName reports whether the path alone shows that a server is unlikely to load a file.
+func HasUnusedName(path string) bool {
 	return isOnlyAvailable(path) || slices.ContainsFunc(strings.Split(path, "/"), isBackup)
 }
 

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"systole/agents/support/footprint"
+	"systole/crm/consensus/wake"
+	"systole/crm/readiness/pages"
 	"systole/resources"
 	"systole/resources/servers"
 )
@@ -47,6 +50,15 @@ func certificateFor(t *testing.T, names ...string) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
+// settled reads an offer until its stamps are current. They are not for a file that has only just been written.
+func settled(t *testing.T, read func(context.Context) (pages.Offer, Stamps, error)) (o pages.Offer, stamps Stamps, err error) {
+	wake.Within(t.Context(), 10*time.Second, clockTick, func() bool {
+		o, stamps, err = read(t.Context())
+		return err != nil || stamps.AreCurrent(t.Context())
+	})
+	return o, stamps, err
+}
+
 func TestRealServersTellTheirSites(t *testing.T) {
 	for program, row := range map[string]struct {
 		kind       servers.Server
@@ -73,8 +85,7 @@ func TestRealServersTellTheirSites(t *testing.T) {
 				t.Skip("it needs root and the server")
 			}
 			s, dir := webServer(t, row.kind, map[string]string{"main": row.main, "sites/shop": row.site})
-			time.Sleep(2 * clockTick)
-			offer, stamps, err := s.Offer(t.Context())
+			offer, stamps, err := settled(t, s.Offer)
 			if err != nil || !s.CanBeAsked() || offer.Sites[0].Name != "shop.example" || !stamps.AreCurrent(t.Context()) {
 				t.Fatalf("got %+v, %v", offer, err)
 			}
@@ -98,8 +109,7 @@ func TestConfigurationOnSharedStorage(t *testing.T) {
 		"shared/keys.bak":     "ssl_certificate_key /absent/old.key;",
 	})
 	s.MountPoints, s.Config, s.Params["configfile"] = []string{dir + "/shared"}, []string{dir + "/shared"}, dir+"/shared/main"
-	time.Sleep(2 * clockTick)
-	offer, stamps, err := s.OfferInFiles(t.Context())
+	offer, stamps, err := settled(t, s.OfferInFiles)
 	expectSites(t, offer.Sites, "shop.example :443s", "blog.example? :443s")
 	if err != nil || len(offer.Certificates) != 1 || !stamps.AreCurrent(t.Context()) {
 		t.Errorf("got %+v, %v", offer, err)

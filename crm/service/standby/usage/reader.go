@@ -122,6 +122,6 @@ func (s Server) movedConfiguration(ctx context.Context) []file {
 		}
 	}
 	return slices.DeleteFunc(s.readInChild(ctx, patterns), func(f file) bool {
-		return samefiles.LooksUnused(f.path) || readiness.Covers(s.Except, f.path)
+		return samefiles.HasUnusedName(f.path) || readiness.Covers(s.Except, f.path)
 	})
 }

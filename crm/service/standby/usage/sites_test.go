@@ -149,8 +149,7 @@ func TestHAProxySites(t *testing.T) {
 }
 
 // fuzzSites gives a parser a text, which is also the contents of every file that it opens.
-func fuzzSites(f *testing.F, seed string, parse func(text string, open opener) outline) {
-	f.Add(seed)
+func fuzzSites(f *testing.F, parse func(text string, open opener) outline) {
 	f.Fuzz(func(t *testing.T, text string) {
 		opened := 0
 		open := func(string) []file {
@@ -174,12 +173,19 @@ func fuzzSites(f *testing.F, seed string, parse func(text string, open opener) o
 }
 
 func FuzzNginx(f *testing.F) {
-	fuzzSites(f, nginxDump, func(_ string, open opener) outline { return parseNginx("/etc/a", open) })
+	f.Add(nginxDump)
+	fuzzSites(f, func(_ string, open opener) outline { return parseNginx("/etc/a", open) })
 }
 
-func FuzzApache(f *testing.F) { fuzzSites(f, apacheText, parseApache) }
+func FuzzApache(f *testing.F) {
+	f.Add(apacheText)
+	fuzzSites(f, parseApache)
+}
 
-func FuzzHAProxy(f *testing.F) { fuzzSites(f, haproxyConfig, parseHAProxy) }
+func FuzzHAProxy(f *testing.F) {
+	f.Add(haproxyConfig)
+	fuzzSites(f, parseHAProxy)
+}
 
 func FuzzOutputs(f *testing.F) {
 	f.Add(nginxDump)
