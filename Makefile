@@ -210,6 +210,7 @@ replay: ## the stories of whole clusters in virtual time (PKG= RUN= SEED=)
 sim: ## clusters under random faults (SEED= COUNT= NODES= RUN=TestChain)
 	$(SEEDED) SYSTOLE_COUNT=$(or $(COUNT),300) SYSTOLE_SIM_NODES=$(NODES) \
 		$(call test,./integration/sim,$(OVERLAY) -count=1 -timeout 0 -v -run '$(or $(RUN),TestSim$$)')
+	@$(if $(RUN)$(NODES),,$(MAKE) --no-print-directory sim RUN=TestPages COUNT=$$((($(or $(COUNT),300) + 9) / 10)))
 
 sim-mutants: ## remove each safety rule, and expect a red test (RUN=pair/P7)
 	$(SEEDED) SYSTOLE_MUTANTS=1 SYSTOLE_SIM_OVERLAY=$(OVERLAY) $(call test,./integration/mutants,-count=1 -timeout 0 -v -run 'TestMutants/$(RUN)')

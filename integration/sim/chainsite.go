@@ -30,7 +30,22 @@ var recipientNames = []string{"chat", "pager"}
 
 // chainCIB returns the configuration of the site.
 func (c *cluster) chainCIB() *cib.CIB {
-	var nodes, fence, webhooks string
+	var webhooks string
+	for _, name := range recipientNames {
+		webhooks += fmt.Sprintf(`<alert id="%[1]s" path="webhook"><recipient id="%[1]s-url" value="http://%[1]s.invalid/"/></alert>`, name)
+	}
+	app, addressMeta := disk, atrest.SingleMeta
+	if c.takeover == pair.Addresses { // the templates write that only for a service without data
+		app, addressMeta = server, "requires=quorum "+atrest.SingleMeta
+	}
+	return c.cibWith(primitive("ip1", address, "10.0.0.1", "5s", "requires=quorum "+atrest.SingleMeta)+serversClone("1s")+
+		`<group id="site">`+primitive("ip2", address, "10.0.0.2", "5s", addressMeta)+
+		primitive("app", app, "app", "1s", atrest.SingleMeta)+`</group>`, besideServers("ip1"), webhooks)
+}
+
+// cibWith returns a CIB with the cluster's nodes, options and fence device, and with the given XML in three of its sections.
+func (c *cluster) cibWith(resources, constraints, alerts string) *cib.CIB {
+	var nodes, fence string
 	for i, n := range c.names() {
 		nodes += fmt.Sprintf(`<node id="%d" uname="%s"/>`, i+1, n)
 	}
@@ -41,27 +56,26 @@ func (c *cluster) chainCIB() *cib.CIB {
 	if c.fencing {
 		fence = c.deviceXML()
 	}
-	for _, name := range recipientNames {
-		webhooks += fmt.Sprintf(`<alert id="%[1]s" path="webhook"><recipient id="%[1]s-url" value="http://%[1]s.invalid/"/></alert>`, name)
-	}
-	app, addressMeta := disk, atrest.SingleMeta
-	if c.takeover == pair.Addresses { // the templates write that only for a service without data
-		app, addressMeta = server, "requires=quorum "+atrest.SingleMeta
-	}
 	first, err := cib.ParseCIB([]byte(`<cib validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0"><configuration>` +
-		`<crm_config>` + nvpairs("cluster_property_set", "o", settings) + `</crm_config><nodes>` + nodes + `</nodes><resources>` + fence +
-		primitive("ip1", address, "10.0.0.1", "5s", "requires=quorum "+atrest.SingleMeta) +
-		`<clone id="servers">` + nvpairs("meta_attributes", "servers-meta", "interleave=true") +
-		primitive("www", server, "www", "1s", atrest.CloneMeta) + `</clone><group id="site">` +
-		primitive("ip2", address, "10.0.0.2", "5s", addressMeta) + primitive("app", app, "app", "1s", atrest.SingleMeta) +
-		`</group></resources><constraints>` +
-		`<rsc_colocation id="ip1-with-servers" rsc="ip1" with-rsc="servers" score="INFINITY"/>` +
-		`<rsc_order id="servers-before-ip1" first="servers" then="ip1" kind="Mandatory"/>` +
-		`</constraints><alerts>` + webhooks + `</alerts></configuration><status/></cib>`))
+		`<crm_config>` + nvpairs("cluster_property_set", "o", settings) + `</crm_config><nodes>` + nodes + `</nodes>` +
+		`<resources>` + fence + resources + `</resources><constraints>` + constraints + `</constraints>` +
+		`<alerts>` + alerts + `</alerts></configuration><status/></cib>`))
 	if err != nil {
 		panic(err)
 	}
 	return first
+}
+
+// serversClone returns a web server that runs on all machines.
+func serversClone(monitorEvery string) string {
+	return `<clone id="servers">` + nvpairs("meta_attributes", "servers-meta", "interleave=true") +
+		primitive("www", server, "www", monitorEvery, atrest.CloneMeta) + `</clone>`
+}
+
+// besideServers returns the constraints that tie an address to the [serversClone].
+func besideServers(id string) string {
+	return fmt.Sprintf(`<rsc_colocation id="%[1]s-with-servers" rsc="%[1]s" with-rsc="servers" score="INFINITY"/>`+
+		`<rsc_order id="servers-before-%[1]s" first="servers" then="%[1]s" kind="Mandatory"/>`, id)
 }
 
 func primitive(id string, k kind, of, monitorEvery, meta string) string {

@@ -65,11 +65,15 @@
 // Its administrator runs the real crm, whose commands are cut off (terminal.go), and nobody cleans up. After each round the checks of
 // integration/atrest must hold.
 //
+// TestPages runs the page check (crm/readiness/pages) on the holder of an address, with up to 60 sites (pages.go). Applications die and
+// hang, owners close sites, and crowds meet rate limits (pageservers.go). The marks go through the CIB, and the scheduler moves the
+// address (pagewatcher.go). pagerules.go says when it must move, and when it must not.
+//
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
 // A seed repeats exactly under the overlay that ./overlay writes for Go's runtime (./replay, bubble_test.go). That runtime never preempts a
 // goroutine, so some runs go without it. A seed holds for one commit only: turn each finding into a story.
 //
-// make sim runs 300 seeds. make sim-mutants removes rules from the product (integration/mutants), and checks that
-// a story or one of the provocations in provocations_test.go notices each.
+// make sim runs 300 seeds of TestSim, and a tenth as many of TestPages. make sim-mutants removes rules from the product
+// (integration/mutants), and checks that a story or one of the provocations in provocations_test.go notices each.
 package sim
