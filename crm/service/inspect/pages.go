@@ -74,7 +74,7 @@ func (l Local) Pages(ctx context.Context, q PagesQuestion) (Pages, error) {
 	}
 	m := pageSource{listeners: footprint.Listeners(), own: ownAddress(q.At.Addr()), try: client.Try}
 	m.ports = q.ports(m.listeners, units)
-	if m.sites, err = sitesOf(ctx, webServers(units, m.ports)); err != nil {
+	if m.sites, err = sitesOf(ctx, webServers(units, m.ports), len(m.ports) > 0); err != nil {
 		return Pages{}, err
 	}
 	found := m.pages(ctx, q.address())
@@ -140,8 +140,8 @@ func webServers(units []Service, ports []readiness.Port) (all []readiness.Worklo
 	return all
 }
 
-// sitesOf returns the sites in the configuration of some web servers.
-func sitesOf(ctx context.Context, workloads []readiness.Workload) (sites []pages.Site, _ error) {
+// sitesOf returns the sites in the configuration of some web servers. Unless mayAsk is true, it runs none of their programs.
+func sitesOf(ctx context.Context, workloads []readiness.Workload, mayAsk bool) (sites []pages.Site, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
 	for _, w := range workloads {
@@ -150,7 +150,7 @@ func sitesOf(ctx context.Context, workloads []readiness.Workload) (sites []pages
 			return nil, fmt.Errorf("cannot read the unit of %s: %w", w.Server.Title, err)
 		}
 		read := server.OfferInFiles
-		if server.CanBeAsked() {
+		if mayAsk && server.CanBeAsked() {
 			read = server.Offer
 		}
 		offer, _, err := read(ctx)
@@ -231,7 +231,8 @@ func httpPorts(ctx context.Context, s Service) (ports []uint16) {
 	if s.Listens != nil && !slices.ContainsFunc(s.Listens, isOther) {
 		return nil
 	}
-	sites, _ := sitesOf(ctx, webServers([]Service{s}, nil)) // after an error, no port is known to speak HTTP
+	// The cluster may be starting the unit now, and nginx binds its ports while it is asked. After an error, no port is known.
+	sites, _ := sitesOf(ctx, webServers([]Service{s}, nil), false)
 	for _, site := range sites {
 		for _, l := range site.Listens {
 			ports = append(ports, l.Port)
