@@ -56,8 +56,7 @@ func (w *Watch) ask(now time.Time) (questions []Question, wakeAt time.Time) {
 		if m.awaitsSweep {
 			wakeBy(m.sweepEnds)
 		}
-		turns, openCount := w.turnsOn(m, interval)
-		for _, t := range turns {
+		for _, t := range w.turnsOn(m, interval) {
 			pause, limit, c := time.Duration(0), maxOpen, t.on[m.Node]
 			if now.Before(m.slowUntil) {
 				pause = slowPause
@@ -69,28 +68,26 @@ func (w *Watch) ask(now time.Time) (questions []Question, wakeAt time.Time) {
 			}
 			if at := later(t.at, m.lastAsked.Add(pause)); at.After(now) {
 				wakeBy(at)
-			} else if openCount < limit {
+			} else if w.open[m.Node] < limit {
 				questions = append(questions, w.question(now, t.page, m))
 				c.pending, m.lastAsked = now, now
 				t.on[m.Node] = c
-				openCount++
+				w.open[m.Node]++
 			}
 		}
 	}
 	return questions, wakeAt
 }
 
-// turnsOn returns the next turn of each page that can be requested on a machine, in order, and counts the open questions.
-func (w *Watch) turnsOn(m *machine, interval time.Duration) (turns []turn, openCount int) {
+// turnsOn returns the next turn of each page that can be requested on a machine, in order.
+func (w *Watch) turnsOn(m *machine, interval time.Duration) (turns []turn) {
 	for _, p := range w.pages {
-		if !p.on[m.Node].pending.IsZero() {
-			openCount++
-		} else if w.accessTo(p, m) == open {
+		if p.on[m.Node].pending.IsZero() && w.accessTo(p, m) == open {
 			turns = append(turns, w.nextTurn(p, m, interval))
 		}
 	}
 	slices.SortStableFunc(turns, func(a, b turn) int { return cmp.Or(cmp.Compare(a.urgency, b.urgency), a.at.Compare(b.at)) })
-	return turns, openCount
+	return turns
 }
 
 // nextTurn says when a page is due on a machine. The first case that matches decides.

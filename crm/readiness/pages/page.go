@@ -125,6 +125,7 @@ func (w *Watch) forget(node string) {
 }
 
 func (a Answer) apply(w *Watch, now time.Time) {
+	w.open[a.Node]--
 	m, i := w.machine(a.Node), slices.IndexFunc(w.pages, func(p *page) bool { return p.Request == a.Request })
 	if m == nil || i < 0 || !w.pages[i].on[a.Node].pending.Equal(a.sent) { // its page or its machine has been forgotten
 		return

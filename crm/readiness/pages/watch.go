@@ -111,6 +111,8 @@ type Watch struct {
 
 	holder   *machine
 	standbys []*machine
+	// open counts the unanswered questions by node. It includes those whose page or machine has been forgotten since.
+	open map[string]int
 
 	survey Survey // the holder's last one that had no error
 	offer  Offer  // the last one that could be read
@@ -162,7 +164,7 @@ type machine struct {
 
 // New returns the Watch of an address that has arrived. isOutage is true if its outage was being reported before a reload.
 func New(now time.Time, a Address, past History, isOutage bool) *Watch {
-	w := &Watch{past: past.Clone(), arrived: now, isOutage: isOutage}
+	w := &Watch{past: past.Clone(), arrived: now, open: map[string]int{}, isOutage: isOutage}
 	a.apply(w, now)
 	return w
 }

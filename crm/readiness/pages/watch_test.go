@@ -317,3 +317,29 @@ func TestIdlePairAsksLittle(t *testing.T) {
 		t.Errorf("requests in half an hour: %v", w.requests)
 	}
 }
+
+func TestForgottenRequestsCountAsOpen(t *testing.T) {
+	for name, interrupt := range map[string]func(*world){
+		"a survey of the standby fails": func(w *world) { w.step(StandbySurvey{Node: "b", Error: "no answer"}) },
+		"a server restarts": func(w *world) {
+			paused := w.address()
+			paused.Partial = true
+			w.step(paused)
+			w.step(w.address())
+		},
+	} {
+		w := newWorld("nginx", manySites(2*maxOpen)...)
+		w.run(time.Second)
+		w.set("b", "*", hangs)
+		before := w.requests["b"]
+		w.step(Demand{})
+		interrupt(w)
+		w.survey()
+		if w.run(5 * time.Second); w.requests["b"]-before != maxOpen {
+			t.Errorf("%s: %d requests are open", name, w.requests["b"]-before)
+		}
+		if w.run(15 * time.Second); w.requests["b"]-before == maxOpen {
+			t.Errorf("%s: no request follows them", name)
+		}
+	}
+}
