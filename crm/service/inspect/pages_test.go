@@ -49,7 +49,7 @@ func TestPagesOfAPlan(t *testing.T) {
 		{"alive", 80, false, []pages.Site{siteAt("shop", 80), siteAt("dead", 8080), siteAt("", 80)},
 			"[{http://shop/  } {http://dead:8080/ HTTP status 502 }] 1"},
 		{"none", 3306, true, []pages.Site{siteAt("shop", 80)}, "[] 0"},
-		{"/health", 80, false, []pages.Site{siteAt("shop", 80)}, "[] 1"},
+		{"/health", 80, false, []pages.Site{siteAt("shop", 80)}, "[] 0"},
 		{"alive", 80, false, []pages.Site{bound}, "[{http://shop/  the server is bound to an address}] 0"},
 	} {
 		q := PagesQuestion{At: netip.AddrPortFrom(testVIP, c.port), Check: c.check, HasOnlyThatPort: c.onlyPort, Units: []string{"nginx"}}
