@@ -58,7 +58,7 @@ const (
 	busy                // the server attends to other clients
 	declined            // a living server has turned the client away, as its owner may have told it to
 	unavailable         // a 503 that the owner or the application has chosen, but that does not say when it will end
-	doubtful            // either an accident or the owner's wish; only the configuration can tell
+	ambiguous           // either an accident, or intended by the owner; only the configuration can tell
 	broken              // nobody configures this on purpose
 )
 
@@ -133,7 +133,7 @@ func (a Answer) apply(w *Watch, now time.Time) {
 	p, isHolder := w.pages[i], m == w.holder
 	before := p.on[a.Node]
 	c := before
-	c.pending, c.asked, c.answered, m.isNews = time.Time{}, a.sent, now, true
+	c.pending, c.asked, c.answered, m.hasUpdate = time.Time{}, a.sent, now, true
 	if a.Result == nil {
 		p.on[a.Node] = check{asked: a.sent, answered: now, hasServed: c.hasServed}
 		if a.Error != "" {
@@ -192,7 +192,7 @@ func (w *Watch) outcomeOf(now time.Time, p *page, m *machine, r visit.Result) ou
 	case meaning == visit.Declined:
 		return declined
 	case meaning == visit.Unavailable && server.Says503ForDeadBackend && !r.FromApplication:
-		return doubtful
+		return ambiguous
 	case meaning == visit.Unavailable:
 		return unavailable
 	case w.certificateFault(now, p, r.Certificate) != "", m == w.holder && w.isCutOff:
@@ -202,7 +202,7 @@ func (w *Watch) outcomeOf(now time.Time, p *page, m *machine, r visit.Result) ou
 	case p.Protocol == visit.Handshake: // what goes wrong there is for the monitor to report
 		return unknown
 	case r.HungUp, r.Status == 0 && portHasLeftConfiguration:
-		return doubtful
+		return ambiguous
 	}
 	return broken
 }

@@ -74,7 +74,7 @@ func (w *Watch) wouldGain(m *machine, gained []*page) bool {
 	// A move must not open a site that its owner has closed, even for the sake of another site.
 	mayBeClosed := func(p *page) bool {
 		o := w.outcomeOn(p, w.holder)
-		return o != broken && (o != doubtful || m.sameSince.IsZero())
+		return o != broken && (o != ambiguous || m.sameSince.IsZero())
 	}
 	mayBeLost := func(p *page) bool {
 		isUntried := w.accessTo(p, m) == absent || w.accessTo(p, m) == open && p.on[m.Node].outcome == unknown
@@ -89,9 +89,9 @@ func (w *Watch) wouldGain(m *machine, gained []*page) bool {
 // decides reports whether one page is reason enough to move to a standby.
 func (w *Watch) decides(p *page, m *machine) bool {
 	here, there := p.on[w.address.Node], p.on[m.Node]
-	isOwnersWish := here.outcome == doubtful && here.asked.Sub(m.sameSince) < copyTime
+	mayBeIntended := here.outcome == ambiguous && here.asked.Sub(m.sameSince) < copyTime
 	switch {
-	case !p.IsPage(), !here.hasLasted(), isOwnersWish: // only a web site is moved, because other servers may hold data
+	case !p.IsPage(), !here.hasLasted(), mayBeIntended: // only a web site is moved, because other servers may hold data
 		return false
 	case w.accessTo(p, m) == hidden: // it is worth one try
 		return !slices.Contains(w.past.Tried, p.url)
@@ -100,12 +100,12 @@ func (w *Watch) decides(p *page, m *machine) bool {
 	return there.outcome == served && there.failures == 0 && there.servedSince.Before(here.asked) && !there.asked.Before(here.answered)
 }
 
-// dueComparisons returns the standbys whose configuration is to be compared with the holder's, because a page is doubtful.
+// dueComparisons returns the standbys whose configuration is to be compared with the holder's, because a page is ambiguous.
 func (w *Watch) dueComparisons(now time.Time) (nodes []string) {
 	for _, m := range w.standbys {
 		needsOne := func(p *page) bool {
 			mayBeServed := w.outcomeOn(p, m) == served || w.accessTo(p, m) == hidden
-			return p.hasWorked && w.outcomeOn(p, w.holder) == doubtful && mayBeServed
+			return p.hasWorked && w.outcomeOn(p, w.holder) == ambiguous && mayBeServed
 		}
 		switch {
 		case !w.address.FollowsPages || !slices.ContainsFunc(w.pages, needsOne):

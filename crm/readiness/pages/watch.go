@@ -157,9 +157,9 @@ type machine struct {
 	slowUntil time.Time
 	// sameSince is when its configuration was first found to equal the holder's; zero if it differs, or is not known.
 	sameSince, lastCompared time.Time
-	// isNews is true if something has been observed since its last finding, which was reported.
-	isNews   bool
-	reported string
+	// hasUpdate is true if something has been observed since its last finding, which was reported.
+	hasUpdate bool
+	reported  string
 }
 
 // New returns the Watch of an address that has arrived. isOutage is true if its outage was being reported before a reload.
@@ -248,7 +248,7 @@ func (m *machine) surveyed(now time.Time, err string) {
 	if m.awaitsSurvey {
 		m.sweepEnds = now.Add(sweepTime)
 	}
-	m.awaitsSurvey, m.err, m.isNews = false, err, true
+	m.awaitsSurvey, m.err, m.hasUpdate = false, err, true
 }
 
 func (s Survey) apply(w *Watch, now time.Time) {

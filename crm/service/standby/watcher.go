@@ -33,7 +33,7 @@ type watcher struct {
 	stop context.CancelFunc
 	// needsInspection has the next address round inspect the address. needsFreshResults also has it request all pages.
 	needsInspection, needsFreshResults atomic.Bool
-	hasNews                            chan struct{} // wakes publish
+	stepped                            chan struct{} // wakes publish
 
 	state   sync.Mutex // guards the following
 	watch   *pages.Watch
@@ -46,7 +46,7 @@ type watcher struct {
 func (c *Checker) newWatcher(ctx context.Context, a readiness.Address) *watcher {
 	isOutage := c.results.get(checkID{Key: readiness.Key{Check: readiness.Reachable, Resource: a.Resource}}).isOutage()
 	past := c.history.updateAddress(a.Resource, a.Address, func(*pages.History) {})
-	w := &watcher{Checker: c, address: a, hasNews: make(chan struct{}, 1), watch: pages.New(time.Now(), withMonitors(a), past, isOutage)}
+	w := &watcher{Checker: c, address: a, stepped: make(chan struct{}, 1), watch: pages.New(time.Now(), withMonitors(a), past, isOutage)}
 	w.ctx, w.stop = context.WithCancel(ctx)
 	w.timer = time.AfterFunc(recheckInterval, func() { w.recoverPanic(func() { w.observe(nil) }) })
 	c.attempts.Go(func() { w.publish(past) })
@@ -103,7 +103,7 @@ func (w *watcher) step(e pages.Event) {
 		requestRound(w.requests[addressChecks], cibChanged)
 	}
 	w.timer.Reset(time.Until(w.last.WakeAt))
-	wake.Nudge(w.hasNews)
+	wake.Nudge(w.stepped)
 }
 
 func (w *watcher) inBackground(produce func() pages.Event) {
@@ -137,7 +137,7 @@ func (w *watcher) publish(saved pages.History) {
 		select {
 		case <-w.ctx.Done():
 			return
-		case <-w.hasNews:
+		case <-w.stepped:
 		}
 		a, past, last := w.snapshot()
 		var nodes []string
