@@ -64,6 +64,9 @@ func retryAfterSettling(ctx context.Context, check hangcheck.Question) error {
 // refusal that the owner may have configured. [Site.Warning] reports the last.
 func (s Site) Front(ctx context.Context) (Page, error) {
 	page, err := s.Get(ctx, "/")
+	if err == nil && s.limitsRush(ctx, page) {
+		return page, ocferr.Advisef("nginx answers with status 503 while it has many visitors, probably because of a rate limit")
+	}
 	if err == nil {
 		err = s.checkFront(page)
 	}

@@ -1,14 +1,19 @@
 package pagecheck
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"systole/agents/internal/hangcheck"
 	"systole/agents/internal/ocferr"
+	"systole/agents/support/footprint"
 	"systole/resources/visit"
 )
 
@@ -101,3 +106,21 @@ func (s Site) refusalWarning(front Page, now time.Time) error {
 }
 
 const refusalAdvice = "unless that is intended, check the settings of the site and of the web server"
+
+// isCrowded is a variable for the tests, which have no other hosts.
+var isCrowded = footprint.IsCrowded
+
+// limitsRush reports whether a page is nginx's own 503, which never means a dead backend, and many visitors are being answered.
+func (s Site) limitsRush(ctx context.Context, front Page) bool {
+	if front.meaning() != visit.Unavailable || !bytes.Contains(front.Body, []byte("<center>nginx")) {
+		return false
+	}
+	port := uint16(80)
+	if front.Certificate != nil {
+		port = 443
+	}
+	return slices.ContainsFunc([]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, func(family netip.Addr) bool {
+		crowded, _ := isCrowded(ctx, netip.AddrPortFrom(family, port)) // an error means that nobody was seen
+		return crowded
+	})
+}

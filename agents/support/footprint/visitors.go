@@ -29,7 +29,7 @@ func AnswersOthers(ctx context.Context, address netip.Addr, ports Ports, span ti
 }
 
 // IsCrowded watches a TCP port of this machine for up to a second. It reports whether the server sends several answers to other
-// hosts in that time, on new connections or on old ones.
+// hosts in that time, on new connections or on old ones. An unspecified address stands for all of its family.
 func IsCrowded(ctx context.Context, at netip.AddrPort) (bool, error) {
 	const push, several = 0x08, 4
 	return seesPackets(ctx, at.Addr(), answersFrom(at.Addr(), Ports{TCP: []uint16{at.Port()}}, push), several, time.Second)
@@ -95,8 +95,10 @@ func answersFrom(address netip.Addr, ports Ports, flags uint32) []bpf.Instructio
 		require(bpf.JumpNotEqual, unix.ARPHRD_LOOPBACK, bpf.LoadExtension{Num: bpf.ExtLinkLayerType}),
 		require(bpf.JumpEqual, etherType, bpf.LoadExtension{Num: bpf.ExtProto}))
 	for word := range slices.Chunk(address.AsSlice(), 4) {
-		load := bpf.LoadAbsolute{Off: sourceAt, Size: 4}
-		filter = append(filter, require(bpf.JumpEqual, binary.BigEndian.Uint32(word), load)...)
+		if !address.IsUnspecified() {
+			load := bpf.LoadAbsolute{Off: sourceAt, Size: 4}
+			filter = append(filter, require(bpf.JumpEqual, binary.BigEndian.Uint32(word), load)...)
+		}
 		sourceAt += 4
 	}
 	protocol := bpf.LoadAbsolute{Off: protocolAt, Size: 1}
