@@ -52,6 +52,7 @@ func (w *Watch) ask(now time.Time) (questions []Question, wakeAt time.Time) {
 			wakeAt = at
 		}
 	}
+	wakeBy(w.recheckBegan.Add(sweepTime))
 	for _, m := range w.machines() {
 		if m.awaitsSweep {
 			wakeBy(m.sweepEnds)

@@ -33,6 +33,8 @@ type History struct {
 	Moves []time.Time
 	// Tried has the pages for which the address was sent to a machine that could not be asked, and that have not worked since.
 	Tried []string `json:",omitempty"`
+	// Retired has the names that the owner has removed from a holder's configuration, and not added again.
+	Retired []string `json:",omitempty"`
 }
 
 const byName = " by name"
@@ -40,6 +42,7 @@ const byName = " by name"
 // Clone returns a copy that can be changed.
 func (h History) Clone() History {
 	h.Worked, h.Moves, h.Tried = slices.Clone(h.Worked), slices.Clone(h.Moves), slices.Clone(h.Tried)
+	h.Retired = slices.Clone(h.Retired)
 	h.Sites, h.Closed = maps.Clone(h.Sites), maps.Clone(h.Closed)
 	return h
 }
@@ -84,6 +87,13 @@ func (h History) unservedFor(now time.Time) time.Duration {
 // all nodes. One that only another node has had is kept, because the clients still ask for it after a failover.
 func (h *History) setSites(holder string, now []Site) {
 	before := h.Sites[holder]
+	configured := lists.Filter(now, func(s Site) bool { return !s.FromCertificate }) // a certificate may outlast its site
+	h.Retired = slices.DeleteFunc(h.Retired, func(name string) bool { return hasSite(configured, name) })
+	for _, s := range before {
+		if s.Name != "" && !s.FromCertificate && !hasSite(configured, s.Name) && !slices.Contains(h.Retired, s.Name) {
+			h.Retired = append(h.Retired[max(0, len(h.Retired)-maxSites):], s.Name)
+		}
+	}
 	for node := range h.Sites {
 		h.dropSites(node, func(s Site) bool { return hasSite(before, s.Name) && !hasSite(now, s.Name) })
 	}
@@ -119,6 +129,11 @@ func (h History) hasSite(name string) bool {
 		}
 	}
 	return false
+}
+
+// hasRetiredSite reports whether a machine still offers a site that the owner has removed from a holder.
+func (h History) hasRetiredSite(o *Offer) bool {
+	return o != nil && slices.ContainsFunc(o.Sites, func(s Site) bool { return !s.FromCertificate && slices.Contains(h.Retired, s.Name) })
 }
 
 func hasSite(sites []Site, name string) bool {

@@ -44,7 +44,7 @@ func (w *Watch) steer(now time.Time) map[string]bool {
 		}
 	}
 	recent := lists.Filter(w.past.Moves, func(at time.Time) bool { return now.Sub(at).Abs() < calmPeriod })
-	if isNewMove := better != nil && w.leavingFor == nil; isNewMove && len(recent) >= maxMoves {
+	if isNewMove := better != nil && w.leavingFor == nil; isNewMove && (len(recent) >= maxMoves || !w.hasRechecked(now)) {
 		better = nil
 	} else if isNewMove {
 		w.past.Moves, w.past.Tried = append(recent, now), append(w.past.Tried, lists.SortedSet(reasons)...)
@@ -58,6 +58,19 @@ func (w *Watch) steer(now time.Time) map[string]bool {
 		}
 	}
 	return marks
+}
+
+// hasRechecked begins a last sweep of the holder before a move, and reports whether that has ended. The owner may have closed
+// another site a moment ago.
+func (w *Watch) hasRechecked(now time.Time) bool {
+	if now.Sub(w.recheckBegan) > 2*sweepTime {
+		w.recheckBegan, w.holder.sweepBegan = now, now
+	}
+	isOld := func(p *page) bool {
+		c := p.on[w.address.Node]
+		return w.outcomeOn(p, w.holder) == served && (c.isRetrying() || c.asked.Before(w.recheckBegan))
+	}
+	return now.Sub(w.recheckBegan) >= sweepTime || !slices.ContainsFunc(w.pages, isOld)
 }
 
 // pagesGained returns the pages that the holder does not serve, and that a standby does, or may do for all that can be known.
@@ -80,7 +93,8 @@ func (w *Watch) wouldGain(m *machine, gained []*page) bool {
 		isUntried := w.accessTo(p, m) == absent || w.accessTo(p, m) == open && p.on[m.Node].outcome == unknown
 		return p.IsPage() && p.hasWorked && isUntried && !w.outcomeOn(p, w.holder).isWrong()
 	}
-	if gained == nil || !isReachable || slices.ContainsFunc(gained, mayBeClosed) || slices.ContainsFunc(w.pages, mayBeLost) {
+	opensSite := slices.ContainsFunc(gained, mayBeClosed) || w.past.hasRetiredSite(m.survey.Offer)
+	if gained == nil || !isReachable || opensSite || slices.ContainsFunc(w.pages, mayBeLost) {
 		return false
 	}
 	return slices.Contains(w.leavingFor, m.Node) || slices.ContainsFunc(gained, func(p *page) bool { return w.decides(p, m) })

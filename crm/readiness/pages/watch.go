@@ -126,6 +126,8 @@ type Watch struct {
 	phase     phase
 	isOutage  bool // clients were unserved at the last finding, perhaps before the daemon was reloaded
 	userWaits bool // for the current sweep
+	// recheckBegan is when the last sweep before a move began.
+	recheckBegan time.Time
 	// leavingFor are the standbys for which the holder has marked itself.
 	leavingFor  []string
 	wantsSurvey bool
@@ -175,7 +177,6 @@ func (w *Watch) Step(now time.Time, e Event) Effects {
 		e.apply(w, now)
 	}
 	out := Effects{IsSettled: true}
-	out.Questions, out.WakeAt = w.ask(now)
 	for _, m := range w.machines() {
 		m.awaitsSweep = m.awaitsSweep && (m.awaitsSurvey || !w.hasSwept(now, m))
 		out.IsSettled = out.IsSettled && (!m.awaitsSweep || w.address.SkipReason() != "")
@@ -183,6 +184,7 @@ func (w *Watch) Step(now time.Time, e Event) Effects {
 	out.Findings = w.findings(now)
 	out.CompareWith = w.dueComparisons(now)
 	out.Marks = w.steer(now)
+	out.Questions, out.WakeAt = w.ask(now)
 	out.WantsSurvey, w.wantsSurvey = w.wantsSurvey, false
 	w.userWaits = w.userWaits && !out.IsSettled
 	return out

@@ -97,7 +97,7 @@ func TestSixtySitesTakeNoLongerThanTwo(t *testing.T) {
 			failover, refuse time.Duration
 		}{
 			{"*", status(502), 21 * time.Second, 3 * time.Second}, {"s1", status(502), 21 * time.Second, 3 * time.Second},
-			{"*", hangs, 41 * time.Second, 16 * time.Second}, {"s1", hangs, 41 * time.Second, 16 * time.Second},
+			{"*", hangs, 44 * time.Second, 16 * time.Second}, {"s1", hangs, 41 * time.Second, 16 * time.Second},
 		} {
 			w := newWorld("nginx", manySites(sites)...)
 			w.run(12 * time.Second)
@@ -341,5 +341,35 @@ func TestForgottenRequestsCountAsOpen(t *testing.T) {
 		if w.run(15 * time.Second); w.requests["b"]-before == maxOpen {
 			t.Errorf("%s: no request follows them", name)
 		}
+	}
+}
+
+func TestMoveOpensNoSiteThatWasJustClosed(t *testing.T) {
+	for ago := time.Duration(0); ago < pollInterval; ago += time.Second {
+		w := newWorld("nginx", manySites(3)...)
+		w.run(time.Minute)
+		w.set("a", "s0", status(502))
+		w.set("b", "s0", status(502))
+		w.run(time.Minute + ago)
+		w.set("a", "s1", status(403))
+		w.set("b", "s0", ok)
+		if w.run(time.Minute); w.moves != nil {
+			t.Fatalf("the address has moved %v into the interval", ago)
+		}
+	}
+}
+
+func TestMoveOpensNoRetiredSite(t *testing.T) {
+	w := newWorld("nginx", manySites(2)...)
+	w.run(time.Minute)
+	w.offers["a"] = &Offer{Sites: manySites(1)}
+	w.run(time.Minute)
+	w.set("a", "s0", status(502))
+	if w.run(time.Minute); w.moves != nil {
+		t.Fatal("the address has moved to a machine that still has the site")
+	}
+	w.offers["b"] = w.offers["a"]
+	if w.run(time.Minute); w.holder != "b" {
+		t.Error("the address stays, although both machines have retired the site")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -74,9 +75,11 @@ func (l Local) Pages(ctx context.Context, q PagesQuestion) (Pages, error) {
 	}
 	m := pageSource{listeners: footprint.Listeners(), own: ownAddress(q.At.Addr()), try: client.Try}
 	m.ports = q.ports(m.listeners, units)
-	if m.sites, err = sitesOf(ctx, webServers(units, m.ports), len(m.ports) > 0); err != nil {
+	offer, err := offerOf(ctx, webServers(units, m.ports), len(m.ports) > 0)
+	if err != nil {
 		return Pages{}, err
 	}
+	m.sites, m.limitsRate = offer.Sites, offer.LimitsRate
 	found := m.pages(ctx, q.address())
 	found.Node = l.Node
 	return found, nil
@@ -140,14 +143,14 @@ func webServers(units []Service, ports []readiness.Port) (all []readiness.Worklo
 	return all
 }
 
-// sitesOf returns the sites in the configuration of some web servers. Unless mayAsk is true, it runs none of their programs.
-func sitesOf(ctx context.Context, workloads []readiness.Workload, mayAsk bool) (sites []pages.Site, _ error) {
+// offerOf returns the sites in the configuration of some web servers. Unless mayAsk is true, it runs none of their programs.
+func offerOf(ctx context.Context, workloads []readiness.Workload, mayAsk bool) (all pages.Offer, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
 	for _, w := range workloads {
 		server, err := usage.Machine{Cache: new(usage.Cache)}.Open(ctx, w)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the unit of %s: %w", w.Server.Title, err)
+			return all, fmt.Errorf("cannot read the unit of %s: %w", w.Server.Title, err)
 		}
 		read := server.OfferInFiles
 		if mayAsk && server.CanBeAsked() {
@@ -155,20 +158,21 @@ func sitesOf(ctx context.Context, workloads []readiness.Workload, mayAsk bool) (
 		}
 		offer, _, err := read(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the sites of %s: %w", w.Server.Title, err)
+			return all, fmt.Errorf("cannot read the sites of %s: %w", w.Server.Title, err)
 		}
-		sites = append(sites, offer.Sites...)
+		all.Sites, all.LimitsRate = append(all.Sites, offer.Sites...), all.LimitsRate || offer.LimitsRate
 	}
-	return sites, nil
+	return all, nil
 }
 
 // pageSource is a machine's web servers, and the way to reach them.
 type pageSource struct {
-	listeners []footprint.Listener
-	ports     []readiness.Port
-	sites     []pages.Site
-	own       netip.Addr
-	try       func(context.Context, visit.Request, netip.Addr) visit.Result
+	listeners  []footprint.Listener
+	ports      []readiness.Port
+	sites      []pages.Site
+	limitsRate bool
+	own        netip.Addr
+	try        func(context.Context, visit.Request, netip.Addr) visit.Result
 }
 
 // pages requests the pages of an address at the machine's own address.
@@ -210,6 +214,8 @@ func (m pageSource) request(all context.Context, virtual netip.Addr, r visit.Req
 	case result.Works():
 	case result.Status == 0 && ctx.Err() != nil:
 		p.Fault = fmt.Sprint("no answer within ", pageTimeout)
+	case result.Status == http.StatusTooManyRequests, result.Status == http.StatusServiceUnavailable && m.limitsRate:
+		p.Untried = "the server limits the rate of requests"
 	case result.Busy:
 		p.Fault = "the server is busy"
 	default:
@@ -232,8 +238,8 @@ func httpPorts(ctx context.Context, s Service) (ports []uint16) {
 		return nil
 	}
 	// The cluster may be starting the unit now, and nginx binds its ports while it is asked. After an error, no port is known.
-	sites, _ := sitesOf(ctx, webServers([]Service{s}, nil), false)
-	for _, site := range sites {
+	offer, _ := offerOf(ctx, webServers([]Service{s}, nil), false)
+	for _, site := range offer.Sites {
 		for _, l := range site.Listens {
 			ports = append(ports, l.Port)
 		}

@@ -44,6 +44,9 @@ func parseHAProxy(text string, open opener) (o outline) {
 	for line := range strings.Lines(text) {
 		if words := haproxyWords(line); len(words) > 0 {
 			p.directive(words[0], words[1:])
+			if len(words) > 2 && words[0] == "stats" && words[1] == "socket" && strings.HasPrefix(strings.TrimPrefix(words[2], "unix@"), "/") {
+				o.sockets = append(o.sockets, strings.TrimPrefix(words[2], "unix@"))
+			}
 		}
 	}
 	for _, one := range p.proxies {

@@ -103,11 +103,15 @@ func (o outline) allRoots() []string {
 }
 
 // flags returns the existing local files for which Apache's configuration tests, or the .htaccess at the top of a document root.
+// For HAProxy, it returns the servers that are disabled.
 func (s Server) flags(ctx context.Context) (existing []string) {
-	if s.Server.Title != servers.Apache.Title {
+	if !s.Server.Says503ForDeadBackend {
 		return nil
 	}
 	a := s.accountFromFiles(ctx)
+	if s.Server.Title != servers.Apache.Title {
+		return disabledServers(ctx, a.sockets)
+	}
 	tested := slices.Clone(a.flags)
 	for _, root := range a.allRoots() {
 		own := parseApache(string(s.readText(root+"/.htaccess")), func(string) []file { return nil })

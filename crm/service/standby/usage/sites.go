@@ -17,7 +17,9 @@ import (
 
 // outline is what the checks need of a web server's configuration.
 type outline struct {
-	sites []pages.Site
+	// sockets are the paths at which HAProxy takes commands.
+	sockets []string
+	sites   []pages.Site
 	// roots are the document roots outside of any site.
 	roots      []string
 	limitsRate bool

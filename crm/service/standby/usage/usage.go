@@ -28,7 +28,8 @@ type Usage struct {
 	Paths []string
 	// Moved are those Paths that a configuration on shared storage names, which a standby cannot read.
 	Moved []string `json:",omitempty"`
-	// Flags are the existing files whose presence Apache's configuration tests, as for a maintenance page.
+	// Flags are the existing files whose presence Apache's configuration tests, as for a maintenance page, or the servers that are
+	// disabled in HAProxy.
 	Flags []string `json:",omitempty"`
 	// Mounts are those Paths that are mount points and are not empty.
 	Mounts   []string
