@@ -22,7 +22,7 @@ func Visit(ctx context.Context, address string, timeout time.Duration, ask Quest
 	r := round{Server: Server{Address: address}, about: page, length: timeout}
 	r.sampler.Server = r.Server
 	switch err := r.await(ctx, ask); {
-	case errors.Is(err, ErrOverflow) && r.seen.shown[serving] > 0 && 2*r.seen.shown[onServer] > r.seen.samples:
+	case errors.Is(err, ErrOverflow) && r.seen.samples > 1 && r.seen.shown[serving] > 0 && 2*r.seen.shown[onServer] > r.seen.samples:
 		return ErrBusy
 	case !errors.Is(err, errSilent): // ask has returned, or ctx has ended
 		return err

@@ -143,6 +143,9 @@ func (a Answer) apply(w *Watch, now time.Time) {
 		return
 	}
 	r := *a.Result
+	if server, _ := servers.Lookup(p.port.Program); r.Status == 503 && r.Busy && !server.Says503ForDeadBackend {
+		r.Busy, r.Fault = false, "HTTP status 503" // it has no queue that could overflow, so the answer was only slow
+	}
 	if isTooMany := r.Status == 429 || r.Status == 503 && w.offer.LimitsRate; isTooMany {
 		m.slowUntil = now.Add(calmPeriod)
 	}

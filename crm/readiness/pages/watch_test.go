@@ -29,6 +29,8 @@ func TestOnlyAnAccidentMovesTheAddress(t *testing.T) {
 		"retired":                         {"apache2", status(410), false, "a", "changed"},
 		"maintenance":                     {"apache2", maintenance, false, "a", "changed"},
 		"nginx's 503":                     {"nginx", status(503), false, "a", "critical"},
+		"the same, on a slow machine":     {"nginx", visit.Result{Status: 503, Busy: true}, false, "a", "critical"},
+		"HAProxy's queue overflows":       {"haproxy", visit.Result{Status: 503, Busy: true}, false, "a", "passed"},
 		"a dead PHP-FPM":                  {"apache2", status(503), false, "b", "passed"},
 		"HAProxy without backends":        {"haproxy", status(503), false, "b", "passed"},
 		"the same, with many visitors":    {"haproxy", rush, false, "b", "passed"},
