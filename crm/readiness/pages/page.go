@@ -41,6 +41,8 @@ type check struct {
 	result  visit.Result // that answer
 	// asked and answered are the times of the last question that has ended. pending is when the open one was sent; zero if none is.
 	asked, answered, pending time.Time
+	// lastTry is the outcome of the last answer, even if that does not count yet.
+	lastTry outcome
 	// failures is the number of wrong answers in a row, the first of which was asked for at failingSince.
 	failures     int
 	failingSince time.Time
@@ -165,6 +167,7 @@ func (a Answer) apply(w *Watch, now time.Time) {
 
 // record adds an answer, whose times are set already.
 func (c *check) record(o outcome, r visit.Result) {
+	c.lastTry = o
 	isSilent := o == busy && r.Status == 0
 	switch {
 	case isSilent && c.hasLasted(): // a server that is busy with failing has not recovered

@@ -85,15 +85,18 @@ func (w *Watch) pagesGained(here readiness.PageStates, m *machine, onlyThere []s
 func (w *Watch) wouldGain(m *machine, gained []*page) bool {
 	isReachable := w.past.Closed[m.Node] == "" && (m.survey.HasRoute || !w.past.Routed)
 	// A move must not open a site that its owner has closed, even for the sake of another site.
-	mayBeClosed := func(p *page) bool {
-		o := w.outcomeOn(p, w.holder)
-		return o != broken && (o != ambiguous || m.sameSince.IsZero())
+	mayBeOnPurpose := func(o outcome) bool { return o != broken && (o != ambiguous || m.sameSince.IsZero()) }
+	mayBeClosed := func(p *page) bool { return mayBeOnPurpose(w.outcomeOn(p, w.holder)) }
+	mayBeClosing := func(p *page) bool {
+		c := p.on[w.address.Node]
+		return p.hasWorked && c.isRetrying() && mayBeOnPurpose(c.lastTry)
 	}
 	mayBeLost := func(p *page) bool {
 		isUntried := w.accessTo(p, m) == absent || w.accessTo(p, m) == open && p.on[m.Node].outcome == unknown
 		return p.IsPage() && p.hasWorked && isUntried && !w.outcomeOn(p, w.holder).isWrong()
 	}
-	opensSite := slices.ContainsFunc(gained, mayBeClosed) || w.past.hasRetiredSite(m.survey.Offer)
+	opensSite := slices.ContainsFunc(gained, mayBeClosed) || slices.ContainsFunc(w.pages, mayBeClosing) ||
+		w.past.hasRetiredSite(m.survey.Offer)
 	if gained == nil || !isReachable || opensSite || slices.ContainsFunc(w.pages, mayBeLost) {
 		return false
 	}

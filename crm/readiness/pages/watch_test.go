@@ -353,7 +353,7 @@ func TestMoveOpensNoSiteThatWasJustClosed(t *testing.T) {
 		w.set("a", "s0", status(502))
 		w.set("b", "s0", status(502))
 		w.run(time.Minute + ago)
-		w.set("a", "s1", status(403))
+		w.set("a", "s1", status(503))
 		w.set("b", "s0", ok)
 		if w.run(time.Minute); w.moves != nil {
 			t.Fatalf("the address has moved %v into the interval", ago)

@@ -115,6 +115,8 @@ func (w *world) step(e Event) {
 		took := 5 * time.Millisecond
 		if r == hangs {
 			took = 15 * time.Second
+		} else if r.Status == 503 { // the sender then watches for a crowd
+			took = time.Second
 		}
 		w.inFlight = append(w.inFlight, flight{w.now.Add(took), Answer{Question: q, Result: &r}})
 	}
