@@ -24,15 +24,15 @@ const (
 	maxNamed = 3
 )
 
-// findings returns the findings about the machines of which something new is known. While a demand is open, it returns only faults.
+// findings returns the findings about the machines of which something new is known. While a demand is open, it returns only the
+// faulty ones: after a reload, a mere warning would close the outage that the pages are about to show again.
 func (w *Watch) findings(now time.Time) (all []readiness.Finding) {
 	if w.address.SkipReason() != "" || !slices.ContainsFunc(w.machines(), func(m *machine) bool { return m.hasUpdate }) {
 		return nil
 	}
 	holder, openStandby := w.holder, ""
 	add := func(m *machine, f readiness.Finding) {
-		_, isFault := f.Problem()
-		if m.awaitsSurvey || !isFault && m.awaitsSweep {
+		if m.awaitsSurvey || f.Verdict != readiness.Faulty && m.awaitsSweep {
 			m.hasUpdate = true // for when the demand has been met
 		} else if text := fmt.Sprint(f.Verdict, f.Detail); m.hasUpdate || text != m.reported {
 			m.hasUpdate, m.reported = false, text
@@ -51,7 +51,7 @@ func (w *Watch) findings(now time.Time) (all []readiness.Finding) {
 		f := readiness.Finding{Key: readiness.Key{Check: readiness.Reachable, Resource: w.address.Resource}, Node: holder.Node}
 		add(holder, f.With(readiness.Unanswered, holder.err))
 	default:
-		if f := w.judgeCertificates(now); holder.hasUpdate && (!holder.awaitsSweep || !f.IsSound()) {
+		if f := w.judgeCertificates(now); holder.hasUpdate && (!holder.awaitsSweep || f.Verdict == readiness.Faulty) {
 			all = append(all, f)
 		}
 		add(holder, w.allowForStart(now, w.address.JudgeHost(w.judgeHolder(now, openStandby), w.host)))

@@ -375,3 +375,17 @@ func TestMoveOpensNoRetiredSite(t *testing.T) {
 		t.Error("the address stays, although both machines have retired the site")
 	}
 }
+
+func TestReloadEndsNoOutage(t *testing.T) {
+	w := newWorld("nginx", manySites(1)...)
+	w.run(time.Minute)
+	expired := visit.Result{Status: 200, Certificate: &visit.Certificate{Names: []string{"s0"}, NotAfter: time.Unix(9e8, 0)}}
+	w.set("a", "s0", expired)
+	w.set("b", "s0", expired)
+	w.offers["a"].Certificates = []readiness.Validity{{Subject: "in cert.pem", Till: expired.Certificate.NotAfter}}
+	w.arrive("a", w.watch.History())
+	w.runUntil(time.Minute, func() bool { return w.findings[readiness.Certificate].Verdict != "" })
+	if f := w.findings[readiness.Certificate]; f.Verdict != readiness.Faulty {
+		t.Errorf("the first finding is %+v", f)
+	}
+}

@@ -13,7 +13,6 @@ import (
 
 	"systole/agents/support/client"
 	"systole/agents/support/footprint"
-	"systole/crm/consensus/command"
 	"systole/crm/readiness"
 	"systole/crm/readiness/pages"
 	"systole/crm/view/lists"
@@ -95,7 +94,7 @@ func (c *Checker) addressRound(ctx context.Context, why trigger) {
 // forgetDeletedAddresses drops the history of the resources that are no longer configured.
 func (c *Checker) forgetDeletedAddresses() {
 	l := c.layout()
-	if hasBeenRead := command.RecordOf(l.doc, c.cfg.Node).Online; !hasBeenRead {
+	if c.hasSeenServices = c.hasSeenServices || len(l.services) > 0; !c.hasSeenServices { // the log may not have been replayed yet
 		return
 	}
 	c.history.update(func(h *history) {

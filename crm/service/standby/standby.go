@@ -93,8 +93,9 @@ type Checker struct {
 	devicesChecked time.Time
 	lastCIB        *cib.CIB
 	lastDataSearch *dataSearch
-	// addresses has this node's virtual IPs by resource ID. Only the address rounds use it.
-	addresses map[string]*localAddress
+	// addresses has this node's virtual IPs by resource ID. Only the address rounds use it, and hasSeenServices.
+	addresses       map[string]*localAddress
+	hasSeenServices bool
 
 	mu        sync.Mutex                     // guards the following maps
 	collected map[string][]readiness.Finding // by node
