@@ -28,6 +28,8 @@ type Definition struct {
 	Start process.Command
 	// IsUnprivileged is true if it runs as another user than root. Root must not load that user's configuration into a program.
 	IsUnprivileged bool
+	// Main is the part of Commands that comes from ExecStart, followed by the working directory.
+	Main []string
 	// Places are all other paths that the unit refers to: the working directory, and the paths in conditions, environment
 	// variables and sandbox settings.
 	Places []string
@@ -78,6 +80,10 @@ func (l launch) definition() (d Definition) {
 	if len(l.main) > 0 {
 		d.Start, d.IsUnprivileged = l.startCommand(variables), l.nonRoot
 	}
+	for _, c := range l.main {
+		d.Main = append(d.Main, c.paths(variables, l.directory)...)
+	}
+	d.Main = append(d.Main, absolute([]string{l.directory})...)
 	d.Made = absolute(l.createdDirs)
 	for _, c := range l.before {
 		if c.creates() {

@@ -193,9 +193,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
-			standby.ServedAdminPath: d.standby.ServedHandler(),
-			inspect.PagesAdminPath:  machine.PagesHandler(),
-			templatejob.AdminPath:   d.jobs.AdminHandler(),
+			standby.ServedAdminPath:   d.standby.ServedHandler(),
+			inspect.PagesAdminPath:    machine.PagesHandler(),
+			templatejob.AdminPath:     d.jobs.AdminHandler(),
+			standby.ReleasesAdminPath: d.standby.ReleasesHandler(),
 		}.handler(),
 		Peers: peers, Joining: d.admin.JoinHandler(),
 	})

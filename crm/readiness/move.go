@@ -34,7 +34,7 @@ const (
 type Blocker struct {
 	Weight Weight
 	Text   string
-	// OneWay is true if the target has a newer release of a server that owns data, or may have.
+	// OneWay is only for release 1.5.0, where it bars the undo. It is true if a server that owns data was not compared.
 	OneWay bool `json:",omitempty"`
 	// AwaitsPages is true if the blocker says only that the target has not answered for its pages yet.
 	AwaitsPages bool `json:",omitempty"`

@@ -82,13 +82,22 @@ primitive app systemd:gitea
 primitive web systemd:nginx
 primitive db systemd:mariadb
 primitive relay systemd:relay
-group site files app web`, "")
-	for id, want := range map[string]bool{"db": true, "app": true, "web": false, "relay": false, "files": false} {
-		if got := c.MayConvertData(Move{Starts: map[string][]string{"b": {id}}}, "b"); got != want {
+primitive job systemd:backup.timer
+group site files app web job`, "")
+	for id, want := range map[string]bool{"job": false, "db": true, "app": true, "web": false, "relay": false, "files": false} {
+		if got := c.UnprovenReleases(Move{Starts: map[string][]string{"b": {id}}}, nil) != nil; got != want {
 			t.Errorf("%s: %v", id, got)
 		}
 	}
 	promotion := Move{Starts: map[string][]string{"b": {"db"}}}
+	for relation, isProven := range map[Relation]bool{
+		SameRelease: true, OlderRelease: true, NewerRelease: false, ChangedRelease: false, UnknownRelease: false,
+	} {
+		evidence := []Release{{"db", "c", SameRelease, ""}, {"db", "b", relation, "the reason"}}
+		if got := c.UnprovenReleases(promotion, evidence); (got == nil) != isProven || got != nil && got[0].Why != "the reason" {
+			t.Errorf("%q: %v", relation, got)
+		}
+	}
 	c = replicated(t, "0")
 	tasks := c.SwitchTasks(promotion, "b")
 	if len(tasks) != 1 || tasks[0].Check != Versions || tasks[0].Peer != "a" || c.SwitchTasks(promotion, "c") != nil {

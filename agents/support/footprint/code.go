@@ -20,8 +20,8 @@ type Code struct {
 	Programs, Modules []string
 	// Users are the UIDs of the main processes.
 	Users []uint32
-	// Newest is the start time of the resource's youngest process.
-	Newest time.Time
+	// Oldest and Newest are the start times of the resource's first and last process.
+	Oldest, Newest time.Time
 }
 
 // CodeOf returns the code that a resource runs now. It reads only /proc.
@@ -40,8 +40,12 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 			}
 		}
 		birth, alive := proc.BirthOf(p.PID)
-		if began := time.Now().Add(-birth.Age()); alive && began.After(c.Newest) {
+		began := time.Now().Add(-birth.Age())
+		if alive && began.After(c.Newest) {
 			c.Newest = began
+		}
+		if alive && (c.Oldest.IsZero() || began.Before(c.Oldest)) {
+			c.Oldest = began
 		}
 	}
 	c.Programs = slices.Compact(slices.Sorted(slices.Values(c.Programs)))

@@ -21,7 +21,7 @@ func Blockers(
 	ctx context.Context, src *source.Source, change inquiry.Case,
 	intendsOutage bool, destinations ...readiness.Destination,
 ) []readiness.Blocker {
-	return Check(ctx, src, change, Predict(ctx, src, change, intendsOutage, destinations...))
+	return Check(ctx, src, Predict(ctx, src, change, intendsOutage, destinations...))
 }
 
 // Predict returns what a change would start and stop, and the blockers that follow from the CIB alone.
@@ -57,32 +57,30 @@ func Predict(
 }
 
 // Check adds what the nodes find to the blockers of a prediction.
-func Check(ctx context.Context, src *source.Source, change inquiry.Case, p inquiry.Prediction) []readiness.Blocker {
-	found, isAnswered := askNodes(ctx, src, p.Move)
-	if !isAnswered {
-		// The only blocker then says that the nodes were not checked. So one of them may have a newer release of a
-		// server, which would convert its data and make the move irreversible.
-		found[0].OneWay = readiness.Read(change.Before, change.Now).MayConvertData(p.Move, p.Move.Nodes()...)
-	}
-	return slices.Concat(p.Blockers, found)
+func Check(ctx context.Context, src *source.Source, p inquiry.Prediction) []readiness.Blocker {
+	return slices.Concat(p.Blockers, AskNodes(ctx, src, p.Move))
 }
 
 // AskNodes has the nodes on which a move starts or stops something check that now.
 func AskNodes(ctx context.Context, src *source.Source, move readiness.Move) []readiness.Blocker {
-	found, _ := askNodes(ctx, src, move)
-	return found
-}
-
-// askNodes is like [AskNodes]. If the daemon does not answer, it returns exactly one blocker, which says so.
-func askNodes(ctx context.Context, src *source.Source, move readiness.Move) (_ []readiness.Blocker, isAnswered bool) {
 	client, err := src.Client()
 	if err != nil || len(move.Nodes()) == 0 { // there is no running cluster, or no node to ask
-		return nil, true
+		return nil
 	}
 	found, err := standby.Blockers(ctx, client, move)
 	if err != nil {
-		text := "the nodes were not checked: " + source.Message(err)
-		return []readiness.Blocker{{Weight: readiness.Unknown, Text: text}}, false
+		return []readiness.Blocker{{Weight: readiness.Unknown, Text: "the nodes were not checked: " + source.Message(err)}}
 	}
-	return found, true
+	return found
+}
+
+// UnprovenReleases returns the servers of a move whose data the old node may be unable to read afterwards. Call it after
+// [Check], which compares the programs, and before the commit.
+func UnprovenReleases(ctx context.Context, src *source.Source, change inquiry.Case, move readiness.Move) []readiness.Unproven {
+	cluster := readiness.Read(change.Before, change.Now)
+	var evidence []readiness.Release
+	if client, err := src.Client(); err == nil && cluster.UnprovenReleases(move, nil) != nil {
+		evidence, _ = standby.Releases(ctx, client, move) // without evidence, all of them stay unproven
+	}
+	return cluster.UnprovenReleases(move, evidence)
 }

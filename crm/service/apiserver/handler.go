@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,7 +148,7 @@ func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 	}
 	s, err := aclBackend{h.Backend, h.Access}.userView(r.Context())
 	endpoint := strings.TrimPrefix(r.URL.Path, api.PathCluster)
-	onlyReads := endpoint == "status" || endpoint == "readiness/move" || endpoint == "readiness/served"
+	onlyReads := slices.Contains([]string{"status", "readiness/move", "readiness/move/releases", "readiness/served"}, endpoint)
 	switch {
 	case err != nil || s == nil:
 		return nil, err

@@ -143,7 +143,7 @@ func (in *inspector) blockerWeight(task readiness.Task, f readiness.Finding) rea
 func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Blocker {
 	cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
 	all := []readiness.Blocker{
-		{Weight: readiness.Unknown, Text: node + " was not checked: " + why, OneWay: cluster.MayConvertData(m, node)},
+		{Weight: readiness.Unknown, Text: node + " was not checked: " + why, OneWay: slices.ContainsFunc(m.Starts[node], cluster.OwnsData)},
 	}
 	concerns := cluster.Concerns(m, node)
 	for _, p := range c.cfg.Announced() {

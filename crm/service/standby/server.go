@@ -34,6 +34,7 @@ var (
 	needsRoute      = rpc.Route[struct{}, map[string]needs]{Path: checkPath + "/needs"}
 	moveRoute       = rpc.Route[readiness.Move, []readiness.Blocker]{Path: checkPath + "/move"}
 	pagesRoute      = rpc.Route[readiness.Move, []readiness.Blocker]{Path: checkPath + "/move/pages"}
+	releasesRoute   = rpc.Route[readiness.Move, []readiness.Release]{Path: checkPath + "/move/releases"}
 	usageRoute      = rpc.Route[string, usage.Usage]{Path: checkPath + "/ask/usage"}
 	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
 	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
@@ -132,6 +133,7 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 	needsRoute.Mount(mux, c.needs)
 	moveRoute.Mount(mux, c.localBlockers)
 	pagesRoute.Mount(mux, c.slowPageBlockers)
+	releasesRoute.Mount(mux, c.localReleases)
 	usageRoute.Mount(mux, c.usage)
 	skewRoute.Mount(mux, c.packageSkew)
 	portsRoute.Mount(mux, c.pagePorts)

@@ -85,6 +85,7 @@ type Checker struct {
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
 	offers     offerCache
+	releases   releaseTable
 	history    *historyFile
 	lastRun    lastRun // never changes
 	attempts   sync.WaitGroup

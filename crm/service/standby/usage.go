@@ -75,20 +75,25 @@ func (in *inspector) versionDifference(ctx context.Context, task readiness.Task)
 	if err != nil {
 		return usage.Skew{}, err
 	}
-	return here.Skew(ctx, task.Peer, there)
+	return here.Skew(ctx, task.Peer, there.Programs)
 }
 
 func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
 	skew, err := in.versionDifference(ctx, task)
-	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
-	switch {
-	case err != nil:
+	if err != nil {
 		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
-	case skew.MayBeNewer && in.cluster.OwnsData(task.Resource):
-		return f.With(readiness.Faulty, detail+". "+readiness.OneWayNote)
-	case detail != "":
-		return f.With(readiness.Faulty, detail)
+	}
+	differences, note := []string{skew.Packages, skew.Binaries}, ""
+	if in.cluster.OwnsData(task.Resource) {
+		in.checker.releases.record(task, skew)
+		differences = append(differences, skew.Scripts) // for other servers, the comparison of files is enough
+		if !skew.Relation.AllowsReturn() {
+			note = ". " + readiness.OneWayNote
+		}
+	}
+	if differences = slices.DeleteFunc(differences, func(text string) bool { return text == "" }); len(differences) > 0 {
+		return f.With(readiness.Faulty, strings.Join(differences, "; ")+note)
 	}
 	return f.With(readiness.Passed, "")
 }

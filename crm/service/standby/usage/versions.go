@@ -3,146 +3,196 @@ package usage
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"systole/agents/support/footprint"
-	"systole/agents/support/nofollow"
 	"systole/crm/readiness"
+	"systole/crm/view/lists"
 	"systole/resources/servers"
 )
 
 // This file compares the software that is installed on two nodes, which is what the next start would run.
 
-// Program is a file with a server's code.
-type Program struct {
-	Path             string
-	Package, Version string
-	// Checksum replaces the version of a binary that is in no package. It is comparable only within one Architecture.
-	Checksum, Architecture string
-}
-
-// Cache keeps packages and checksums between rounds. The zero value is ready, and safe for concurrent use.
-type Cache struct {
-	packages footprint.Packages
-	mu       sync.Mutex
-	sums     map[string]checksum
-}
-
-type checksum struct {
-	size     int64
-	modified time.Time
-	text     string
-}
-
-// checksum returns the SHA-256 of a file, from the cache while its size and time are unchanged; "" on an error.
-func (c *Cache) checksum(path string) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	f, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return ""
-	}
-	if known := c.sums[path]; known.size == info.Size() && known.modified.Equal(info.ModTime()) {
-		return known.text
-	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, f); err != nil {
-		return ""
-	}
-	if c.sums == nil {
-		c.sums = map[string]checksum{}
-	}
-	c.sums[path] = checksum{info.Size(), info.ModTime(), fmt.Sprintf("%x", sum.Sum(nil))}
-	return c.sums[path].text
-}
-
-// programs returns the server's programs. It skips Systole's own, which an agent may run and a rolling upgrade changes.
-func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, error) {
-	paths := slices.DeleteFunc(code.Programs, func(path string) bool { return slices.Contains([]string{"systoled", "crm"}, filepath.Base(path)) })
-	for _, path := range s.unit.Commands {
-		if slices.Contains([]string{".jar", ".war"}, filepath.Ext(path)) {
-			paths = append(paths, path)
-		}
-	}
-	if isPackagePath(s.unit.File) && s.Server.Title == "" { // an unknown server may be a script: use its unit's package
-		paths = append(paths, s.unit.File)
-	}
-	return s.identify(ctx, append(paths, code.Modules...))
-}
-
-// identify returns the package and version of each file, or its checksum if it is in no package.
-func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ error) {
-	if readiness.IsSite(s.Agent) {
-		return s.sitePrograms(), nil
-	}
-	paths = slices.DeleteFunc(paths, func(path string) bool {
-		info := s.statPrerequisite(path)
-		return info == nil || !info.Mode().IsRegular()
-	})
-	packages, err := s.Cache.packages.Of(ctx, paths...)
-	if err != nil {
-		return nil, err
-	}
-	for _, path := range paths {
-		p := Program{Path: path, Package: packages[path].Name, Version: packages[path].Version}
-		if p.Package == "" {
-			p.Checksum, p.Architecture = s.Cache.checksum(path), runtime.GOARCH
-		}
-		all = append(all, p)
-	}
-	return all, nil
-}
-
-// Skew is how the software of two nodes differs, in words; "" where it does not.
+// Skew is how the software of this node differs from that of another.
 type Skew struct {
-	Packages, Binaries string
-	// MayBeNewer is false if all that differs on this node is known to be older.
-	MayBeNewer bool
+	// Packages, Binaries and Scripts describe the differences; "" where there are none.
+	Packages, Binaries, Scripts string
+	// Relation is that of this node's release to the other's. Why explains it, unless the releases are the same.
+	Relation readiness.Relation
+	Why      string
+
+	changed map[string]time.Time // of the files on this node that were compared
 }
 
-// Skew compares this node's programs with those in there, the usage on the node named active. It skips programs missing here.
-func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, error) {
-	var paths, packages, binaries []string
-	for _, p := range there.Programs {
+// IsOutdated reports whether one of the files on this node has changed since the comparison, or a link leads elsewhere.
+func (k Skew) IsOutdated() bool {
+	for path, then := range k.changed {
+		if !changeTime(path).Equal(then) {
+			return true
+		}
+	}
+	return false
+}
+
+// Skew compares this node's programs with theirs, which are those of the node named other.
+func (s Server) Skew(ctx context.Context, other string, theirs []Program) (Skew, error) {
+	own, hasSameCommand, err := s.counterparts(ctx, theirs)
+	if err != nil {
+		return Skew{}, err
+	}
+	c := comparison{Server: s, other: other, reasons: map[readiness.Relation]string{}}
+	for i := range own {
+		if !theirs[i].IsWrapper {
+			c.compare(own[i], theirs[i])
+		}
+	}
+	if why := s.whyNoEvidence(other, theirs); why != "" {
+		c.note(readiness.UnknownRelease, why)
+	} else if !hasSameCommand {
+		c.note(readiness.UnknownRelease, fmt.Sprintf("%s and %s start it with different commands", s.Node, other))
+	}
+	skew := c.result()
+	skew.changed = s.changeTimes(own)
+	return skew, nil
+}
+
+// changeTimes returns the [changeTime] of some programs, and of the unit's files.
+func (s Server) changeTimes(programs []Program) map[string]time.Time {
+	all := map[string]time.Time{}
+	for _, path := range lists.Filter(s.unit.Settings, s.isPrerequisite) {
+		all[path] = changeTime(path)
+	}
+	for _, p := range programs {
+		switch {
+		case !p.Changed.IsZero():
+			all[p.Path] = p.Changed
+		case s.isPrerequisite(p.Path) && (!p.IsDirectory || p.Target != p.Path):
+			all[p.Path] = changeTime(p.Path)
+		}
+	}
+	return all
+}
+
+// counterparts returns what this machine would run in the place of each of another machine's programs.
+func (s Server) counterparts(ctx context.Context, theirs []Program) (own []Program, hasSameCommand bool, err error) {
+	if readiness.IsSite(s.Agent) {
+		installed := s.sitePrograms()
+		for _, p := range theirs {
+			match := Program{Path: p.Path}
+			if i := slices.IndexFunc(installed, func(q Program) bool { return q.Path == p.Path }); i >= 0 {
+				match = installed[i]
+			}
+			own = append(own, match)
+		}
+		return own, true, nil
+	}
+	var paths []string
+	for _, p := range theirs {
 		paths = append(paths, p.Path)
 	}
-	here, err := s.identify(ctx, slices.Clone(paths))
-	mayBeNewer := false
-	for _, own := range here {
-		i := slices.Index(paths, own.Path)
-		if i < 0 {
-			continue
+	commands, _ := s.commands()
+	hasSameCommand = len(commands) == len(lists.Filter(theirs, func(p Program) bool { return p.IsCommand }))
+	if hasSameCommand { // the unit may name another path here
+		copy(paths, commands)
+	}
+	own, err = s.identify(ctx, paths)
+	return own, hasSameCommand, err
+}
+
+// whyNoEvidence returns why a list of programs does not show which release a server has; "" if it does.
+func (s Server) whyNoEvidence(node string, all []Program) string {
+	has := func(is func(Program) bool) bool { return slices.ContainsFunc(all, is) }
+	hasOwnRoot := s.unit.File != "" && s.unit.Main == nil
+	switch {
+	case has(func(p Program) bool { return p.Target == "" }):
+		return node + " has an older release of Systole, which does not report enough"
+	case has(Program.runsContainers), hasOwnRoot && s.Server.KernelPort == 0:
+		return "it runs in a container or an image, which is not compared"
+	case len(all) == 0, !has(func(p Program) bool { return p.IsProcess }) && s.Server.KernelPort == 0:
+		return "its running program was not found on " + node
+	case has(Program.isInterpreter) && !has(Program.isOwnCode):
+		return "only its interpreter is known, and not its own code"
+	}
+	return ""
+}
+
+// comparison collects the differences between the programs of two nodes.
+type comparison struct {
+	Server
+	other                       string
+	packages, binaries, scripts []string
+	reasons                     map[readiness.Relation]string // the first of each kind
+}
+
+func (c *comparison) note(r readiness.Relation, why string) { c.reasons[r] = cmp.Or(c.reasons[r], why) }
+
+func (c *comparison) compare(own, theirs Program) {
+	switch {
+	case !own.isIdentified() && c.isMissing(own.Path):
+		c.note(readiness.UnknownRelease, c.Node+" has no "+own.Path)
+	case own.IsDirectory && theirs.IsDirectory:
+		if own.Target != theirs.Target {
+			c.note(readiness.UnknownRelease, fmt.Sprintf("%s uses %s, but %s uses %s", c.Node, own.Target, c.other, theirs.Target))
 		}
-		theirs := there.Programs[i]
-		clause := fmt.Sprintf("%s has %s %s, but %s has %s", s.Node, own.Package, upstream(own.Version), active, upstream(theirs.Version))
-		switch {
-		case own.Package != "" && theirs.Package != "":
-			if s.significantVersion(own) != s.significantVersion(theirs) && !slices.Contains(packages, clause) {
-				packages = append(packages, clause)
-				mayBeNewer = mayBeNewer || !isOlder(own.Version, theirs.Version)
-			}
-		case own.Architecture == theirs.Architecture && own.Checksum != theirs.Checksum:
-			binaries = append(binaries, own.Path+" is not the same program")
-			mayBeNewer = true
+	case own.Package != "" && theirs.Package != "":
+		c.comparePackages(own, theirs)
+	case own.Checksum == "" || theirs.Checksum == "":
+		c.note(readiness.UnknownRelease, own.Path+" cannot be compared")
+	case own.Checksum == theirs.Checksum:
+		if own.Target != theirs.Target { // the rest of the release may differ
+			c.note(readiness.UnknownRelease, fmt.Sprintf("%s runs %s, but %s runs %s", c.Node, own.Target, c.other, theirs.Target))
+		}
+	case own.Architecture != theirs.Architecture:
+		c.note(readiness.UnknownRelease, own.Path+" cannot be compared between two architectures")
+	default:
+		clause := own.Path + " is not the same program"
+		if theirs.IsCommand && !theirs.IsProcess && c.readText(own.Path) != nil {
+			c.scripts = append(c.scripts, clause)
+		} else {
+			c.binaries = append(c.binaries, clause)
+		}
+		relation := readiness.UnknownRelease
+		if own.isOwnCode() && own.Changed.After(theirs.Changed) {
+			relation = readiness.ChangedRelease
+		}
+		c.note(relation, fmt.Sprintf("%s on %s as on %s", clause, c.Node, c.other))
+	}
+}
+
+func (c *comparison) comparePackages(own, theirs Program) {
+	if c.significantVersion(own) == c.significantVersion(theirs) {
+		return
+	}
+	clause := fmt.Sprintf("%s has %s %s, but %s has %s", c.Node, own.Package, upstream(own.Version), c.other, upstream(theirs.Version))
+	if !slices.Contains(c.packages, clause) {
+		c.packages = append(c.packages, clause)
+	}
+	switch {
+	case isOlder(own.Version, theirs.Version):
+		c.note(readiness.OlderRelease, clause)
+	case own.isOwnCode() && c.release(own) != c.release(theirs):
+		c.note(readiness.NewerRelease, clause)
+	default: // an interpreter, or what may be a security update
+		c.note(readiness.UnknownRelease, clause)
+	}
+}
+
+func (c *comparison) result() Skew {
+	skew := Skew{
+		Packages: joinFirst(c.packages, "; "), Binaries: joinFirst(c.binaries, "; "), Scripts: joinFirst(c.scripts, "; "),
+		Relation: readiness.SameRelease,
+	}
+	for _, r := range []readiness.Relation{
+		readiness.OlderRelease, readiness.UnknownRelease, readiness.ChangedRelease, readiness.NewerRelease,
+	} {
+		if why := c.reasons[r]; why != "" { // a later kind outweighs the earlier ones
+			skew.Relation, skew.Why = r, why
 		}
 	}
-	return Skew{joinFirst(packages, "; "), joinFirst(binaries, "; "), mayBeNewer}, err
+	return skew
 }
 
 // isOlder compares the upstream parts of two package versions.
@@ -163,37 +213,21 @@ func upstream(version string) string {
 	return strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789."))
 }
 
-// significantVersion returns the part of a version that must be alike, usually major.minor: security updates reach two machines
-// hours apart, and must not raise an alarm. For the package of an unknown unit it is the whole upstream version.
+// significantVersion returns the part of a version that must be alike. For the package of an unknown unit it is the whole
+// upstream version.
 func (s Server) significantVersion(p Program) string {
-	numbers := strings.Split(upstream(p.Version), ".")
-	switch {
-	case p.Path == s.unit.File: // keep the whole version
-	case len(numbers) == 2 && s.Server.Kind == servers.Database: // 15.4 is an update of PostgreSQL 15
-		numbers = numbers[:1]
-	default:
-		numbers = numbers[:min(2, len(numbers))]
+	if p.Path == s.unit.File {
+		return upstream(p.Version)
 	}
-	return strings.Join(numbers, ".")
+	return s.release(p)
 }
 
-// sitePrograms returns the versions of PHP and of a locally installed WordPress. They need special code: WordPress has no process
-// of its own, and the names of PHP's packages and files change with each release.
-func (s Server) sitePrograms() (all []Program) {
-	php := cmp.Or(s.Params["php"], "/usr/bin/php")
-	if s.statPrerequisite(php) != nil {
-		target, _ := filepath.EvalSymlinks(php) // on Debian, php8.2
-		if version := upstream(strings.TrimPrefix(filepath.Base(target), "php")); version != "" {
-			all = append(all, Program{Path: php, Package: "PHP", Version: version})
-		}
+// release returns the part of a version that a security update leaves alone, usually major.minor. Such updates reach two
+// machines hours apart, and must not raise an alarm.
+func (s Server) release(p Program) string {
+	numbers := strings.Split(upstream(p.Version), ".")
+	if len(numbers) == 2 && s.Server.Kind == servers.Database { // 15.4 is an update of PostgreSQL 15
+		return numbers[0]
 	}
-	file := filepath.Join(cmp.Or(s.Params["docroot"], "/usr/share/wordpress"), "wp-includes/version.php")
-	if s.Agent.Type != "wordpress" || s.statPrerequisite(file) == nil {
-		return all
-	}
-	text, _ := nofollow.ReadFile(file) // the agent's validation reports an error
-	if m := regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([\d.]+)`).FindSubmatch(text); m != nil {
-		all = append(all, Program{Path: file, Package: "WordPress", Version: string(m[1])})
-	}
-	return all
+	return strings.Join(numbers[:min(2, len(numbers))], ".")
 }
