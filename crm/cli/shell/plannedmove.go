@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"systole/crm/admin/change"
@@ -71,7 +70,7 @@ func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
 	if failure == "" {
 		return errors.Join(err, waitErr)
 	}
-	if slices.ContainsFunc(check.blockers, readiness.Blocker.BarsUndo) {
+	if len(check.unprovenReleases()) > 0 {
 		return exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because a newer release may have converted "+
 			"the data. Repair the service where it is, or run %s if the old release can still read the data",
 			failure, m.what, m.undoCommand)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,14 +15,16 @@ import (
 	"systole/crm/service/standby"
 )
 
-// failingMove runs a command whose service fails on n2, after a check that has found one blocker.
-func failingMove(t *testing.T, command string, found readiness.Blocker) (errs string, commits int) {
-	r := &running{doc: stage("up:n1:start:0"), then: stage("up:n2:stop:count")}
-	check := func(context.Context, readiness.Move) ([]readiness.Blocker, error) {
-		return []readiness.Blocker{found}, nil
-	}
+// failingMove runs a command whose database fails on n2, after a check that has found some evidence about its release.
+func failingMove(t *testing.T, command string, found ...readiness.Release) (errs string, commits int) {
+	agent := regexp.MustCompile(`(id="up"[^>]* type=)"Dummy"`)
+	asDatabase := func(doc string) string { return agent.ReplaceAllString(doc, `$1"mysql"`) }
+	r := &running{doc: asDatabase(stage("up:n1:start:0")), then: asDatabase(stage("up:n2:stop:count"))}
+	check := func(context.Context, readiness.Move) ([]readiness.Blocker, error) { return nil, nil }
+	releases := func(context.Context, readiness.Move) ([]readiness.Release, error) { return found, nil }
 	h, checks := serving(r), http.NewServeMux()
 	checks.Handle(standby.MoveAdminPath, rpc.Endpoint(api.MaxBody, check))
+	checks.Handle(standby.ReleasesAdminPath, rpc.Endpoint(api.MaxBody, releases))
 	h.Cluster = checks
 	code, errs := crmAgainst(t, h, "-w "+command)
 	if code != 113 {
@@ -31,13 +34,10 @@ func failingMove(t *testing.T, command string, found readiness.Blocker) (errs st
 }
 
 func TestOneWayMoveIsNeverUndone(t *testing.T) {
-	for _, found := range []readiness.Blocker{
-		{Weight: readiness.Harmful, Text: "n2 is newer. " + readiness.OneWayNote},
-		{Weight: readiness.Unknown, Text: "n2 was not checked", OneWay: true},
-	} {
+	for _, found := range [][]readiness.Release{nil, {{Resource: "up", Node: "n2", Relation: readiness.NewerRelease}}} {
 		for _, command := range []string{"node standby n1", "resource move up n2", "resource ban up"} {
-			if errs, commits := failingMove(t, command, found); commits != 1 || !strings.Contains(errs, "not undone") {
-				t.Errorf("%s, crm %s: %d commits\n%s", found.Text, command, commits, errs)
+			if errs, commits := failingMove(t, command, found...); commits != 1 || !strings.Contains(errs, "not undone") {
+				t.Errorf("%v, crm %s: %d commits\n%s", found, command, commits, errs)
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func TestOneWayMoveIsNeverUndone(t *testing.T) {
 
 func TestFailedUndoIsReported(t *testing.T) {
 	t.Parallel() // it waits for a service that never returns
-	errs, _ := failingMove(t, "node standby n1", readiness.Blocker{Weight: readiness.Harmful, Text: "a file differs"})
+	errs, _ := failingMove(t, "node standby n1", readiness.Release{Resource: "up", Node: "n2", Relation: readiness.SameRelease})
 	if !strings.Contains(errs, "was undone, because up has failed on n2") || !strings.Contains(errs, "not back on n1") {
 		t.Error(errs)
 	}
