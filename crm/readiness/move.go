@@ -36,6 +36,8 @@ type Blocker struct {
 	Text   string
 	// OneWay is only for release 1.5.0, where it bars the undo. It is true if a server that owns data was not compared.
 	OneWay bool `json:",omitempty"`
+	// AwaitsResult is true if a target has a check without any result, for which it is worth asking again.
+	AwaitsResult bool `json:",omitempty"`
 	// AwaitsPages is true if the blocker says only that the target has not answered for its pages yet.
 	AwaitsPages bool `json:",omitempty"`
 }

@@ -8,9 +8,11 @@ package precheck
 import (
 	"context"
 	"slices"
+	"time"
 
 	"systole/crm/admin/source"
 	"systole/crm/api/exit"
+	"systole/crm/consensus/wake"
 	"systole/crm/readiness"
 	"systole/crm/service/inquiry"
 	"systole/crm/service/standby"
@@ -59,6 +61,32 @@ func Predict(
 // Check adds what the nodes find to the blockers of a prediction.
 func Check(ctx context.Context, src *source.Source, p inquiry.Prediction) []readiness.Blocker {
 	return slices.Concat(p.Blockers, AskNodes(ctx, src, p.Move))
+}
+
+const (
+	// resultTimeout is how long [AwaitResults] waits. It is enough for the first round of checks on a busy machine.
+	resultTimeout = 2 * time.Minute
+	// askPause leaves a target's own round of checks the time to run.
+	askPause = 3 * time.Second
+)
+
+// AwaitResults calls check until each target has a result, a blocker is fatal, or two minutes have passed. It returns the
+// last blockers. It calls say once if it has to wait.
+func AwaitResults(ctx context.Context, check func() []readiness.Blocker, say func(string)) []readiness.Blocker {
+	isFatal := func(b readiness.Blocker) bool { return b.Weight == readiness.Fatal }
+	for deadline, isFirst := time.Now().Add(resultTimeout), true; ; isFirst = false {
+		found := check()
+		awaited := slices.IndexFunc(found, func(b readiness.Blocker) bool { return b.AwaitsResult })
+		if awaited < 0 || slices.ContainsFunc(found, isFatal) || time.Now().After(deadline) {
+			return found
+		}
+		if isFirst {
+			say(found[awaited].Text + "; waiting up to two minutes for its result")
+		}
+		if !wake.Sleep(ctx, askPause) {
+			return found
+		}
+	}
 }
 
 // AskNodes has the nodes on which a move starts or stops something check that now.

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"systole/crm/readiness"
 	"systole/crm/service/apiserver"
 	"systole/crm/service/rpc"
+	"systole/crm/view/lists"
 )
 
 // This file runs the checks on which one planned move depends, on the nodes that take part. It opens and closes no problem.
@@ -49,14 +51,20 @@ func (c *Checker) blockers(ctx context.Context, m readiness.Move) []readiness.Bl
 	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
 	var all []readiness.Blocker
 	var waiting []string
+	leavesSilentNode := false
 	for _, reply := range moveRoute.Local(c.cfg.Node, c.localBlockers).AskAll(quick, c.cfg.Peers, nodes, m) {
 		if reply.Err != nil {
 			reply.Answer = c.lastKnownBlockers(m, reply.Node, reply.Err.Error())
+			reply.Answer[0].AwaitsResult = len(m.Starts[reply.Node]) > 0
+			leavesSilentNode = leavesSilentNode || len(m.Stops[reply.Node]) > 0 && len(m.Starts[reply.Node]) == 0
 		}
 		if slices.ContainsFunc(reply.Answer, func(b readiness.Blocker) bool { return b.AwaitsPages }) {
 			waiting = append(waiting, reply.Node)
 		}
 		all = append(all, reply.Answer...)
+	}
+	for i := range all { // the targets' checks need the answers of that node, and it may be urgent to leave it
+		all[i].AwaitsResult = all[i].AwaitsResult && !leavesSilentNode
 	}
 	if slices.ContainsFunc(all, func(b readiness.Blocker) bool { return b.Weight == readiness.Fatal }) {
 		return all
@@ -77,36 +85,87 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 	defer cancel()
 	c.cfg.CatchUp(ctx)
 	in := c.newInspector()
-	concerns := in.cluster.Concerns(m, in.Node)
-	unfinished := "" // why a check has no result
-	mayBeOneWay := false
 	promotion, ports := make(chan []readiness.Blocker, 1), make(chan []readiness.Blocker, 1)
 	go func() { ports <- c.portBlockers(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
+	var unchecked []readiness.Task
+	why := ""
+	for _, task := range in.moveTasks(m) {
+		if task.Check == readiness.Unmountable {
+			all = append(all, in.unmountBlockers(ctx, task)...)
+			continue
+		}
+		f := in.checkOrLastResult(ctx, task)
+		if f.Verdict == readiness.Unanswered {
+			unchecked, why = append(unchecked, task), cmp.Or(why, f.Detail)
+		} else if p, faulty := f.Problem(); faulty {
+			all = append(all, readiness.Blocker{Weight: in.blockerWeight(task, f), Text: p.Brief()})
+		}
+	}
+	if unchecked != nil {
+		lastKnown := c.lastKnownBlockers(m, in.Node, why)
+		lastKnown[0].AwaitsResult = len(m.Starts[in.Node]) > 0 && slices.ContainsFunc(unchecked, in.isWorthWaitingFor)
+		all = append(all, lists.Filter(lastKnown, func(b readiness.Blocker) bool {
+			return !slices.ContainsFunc(all, func(found readiness.Blocker) bool { return found.Text == b.Text })
+		})...)
+		c.checkSoon(unchecked)
+	}
+	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
+}
+
+// moveTasks returns this node's checks that concern a move. The comparisons of versions come first: they wait for no
+// other operation, and they show whether the active node answers.
+func (in *inspector) moveTasks(m readiness.Move) []readiness.Task {
+	concerns := in.cluster.Concerns(m, in.Node)
+	var versions, others []readiness.Task
 	for _, task := range slices.Concat(in.tasks, in.cluster.SwitchTasks(m, in.Node)) {
 		switch {
 		case !concerns(task.Key, task.Peer):
-		case task.Check == readiness.Unmountable:
-			all = append(all, in.unmountBlockers(ctx, task)...)
+		case task.Check == readiness.Versions:
+			versions = append(versions, task)
 		default:
-			f := in.check(ctx, task)
-			lacksVersions := task.Check == readiness.Versions && (ctx.Err() != nil || f.Verdict == readiness.Unanswered)
-			mayBeOneWay = mayBeOneWay || lacksVersions && in.cluster.OwnsData(task.Resource)
-			if p, faulty := f.Problem(); ctx.Err() != nil {
-				unfinished = "it is busy, or its checks are slow"
-			} else if f.Verdict == readiness.Unanswered {
-				unfinished = f.Detail
-			} else if faulty {
-				all = append(all, readiness.Blocker{Weight: in.blockerWeight(task, f), Text: p.Brief()})
-			}
+			others = append(others, task)
 		}
 	}
-	if unfinished != "" {
-		lastKnown := c.lastKnownBlockers(m, in.Node, unfinished)
-		lastKnown[0].OneWay = mayBeOneWay
-		all = append(all, lastKnown...)
+	return append(versions, others...)
+}
+
+// checkOrLastResult runs a check. If that does not finish, it returns the check's last result, or else an unanswered finding.
+func (in *inspector) checkOrLastResult(ctx context.Context, task readiness.Task) (f readiness.Finding) {
+	if ctx.Err() == nil {
+		f = in.check(ctx, task)
 	}
-	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
+	if ctx.Err() != nil {
+		f = f.With(readiness.Unanswered, "it is busy, or its checks are slow")
+	}
+	if f.Verdict != readiness.Unanswered {
+		return f
+	}
+	if task.Check == readiness.Versions {
+		if last, isCurrent := in.checker.releases.current(task); isCurrent {
+			return in.judgeVersions(task, last.Skew)
+		}
+	} else if last, isCurrent := in.checker.results.get(checkID{Key: task.Key}).resultFor(task); isCurrent {
+		return last
+	}
+	return f
+}
+
+// isWorthWaitingFor reports whether a check without a result may still get one, which it cannot without its peer.
+func (in *inspector) isWorthWaitingFor(task readiness.Task) bool {
+	isSilent := len(in.usages) > 0
+	for _, reply := range in.usages {
+		isSilent = isSilent && reply.err != nil
+	}
+	return task.Peer == "" || in.cluster.Online(task.Peer) && !isSilent
+}
+
+// checkSoon has the next round run some checks, and starts that round. Its checks have more time than those of a move.
+func (c *Checker) checkSoon(tasks []readiness.Task) {
+	for _, task := range tasks {
+		c.results.with(checkID{Key: task.Key}, func(e *entry) { e.inconclusive = true })
+	}
+	requestRound(c.requests[standbyChecks], cibChanged)
 }
 
 // portBlockers checks the addresses that leave this node, and reports the targets that may turn their clients away.

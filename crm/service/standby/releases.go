@@ -14,7 +14,7 @@ import (
 	"systole/crm/service/standby/usage"
 )
 
-// This file keeps the last comparison of each server that owns data, and reports it as the evidence for a planned move.
+// This file keeps the last comparison of each server's programs, and reports it as the evidence for a planned move.
 
 // ReleasesAdminPath is where [Checker.ReleasesHandler] is mounted.
 const ReleasesAdminPath = MoveAdminPath + "/releases"

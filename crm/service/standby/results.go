@@ -32,6 +32,9 @@ func idOf(f readiness.Finding) checkID {
 type entry struct {
 	title   string // of the resource's service, for headlines
 	finding readiness.Finding
+	// concluded is the last finding that came to a result, and task is the check as it was then.
+	concluded readiness.Finding
+	task      readiness.Task
 	// inconclusive reports that the last attempt had no result, or that there has been none.
 	inconclusive bool
 	// fault is nil unless the last result is a fault. confirmed is set once the fault has lasted long enough to be reported.
@@ -111,6 +114,13 @@ func (t *resultTable) matching(matches func(*entry) bool) (some []entry) {
 func (t *resultTable) get(id checkID) (e entry) {
 	t.with(id, func(current *entry) { e = *current })
 	return e
+}
+
+// resultFor returns the last result of a check, unless it has expired, or the check's peer or parameters have changed.
+func (e entry) resultFor(task readiness.Task) (readiness.Finding, bool) {
+	isSameCheck := e.task.Peer == task.Peer && e.task.Runs == task.Runs && e.task.Op.Agent == task.Op.Agent &&
+		maps.Equal(e.task.Op.Params, task.Op.Params) && slices.Equal(e.task.Patterns, task.Patterns)
+	return e.concluded, isSameCheck && time.Since(e.concluded.At) < readiness.ExpiresAfter
 }
 
 func (e entry) isOutage() bool { return e.confirmed && e.fault.Severity == problem.Critical }

@@ -209,6 +209,9 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, task readiness.Tas
 		e.wasSlow = time.Since(began) > quickWithin
 		if ctx.Err() == nil {
 			e.record(f, why)
+			if f.Verdict.Concludes() {
+				e.concluded, e.task = e.finding, task
+			}
 		}
 		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
 			e.lastDuration = max(time.Since(*since), time.Millisecond)

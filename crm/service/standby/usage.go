@@ -84,9 +84,14 @@ func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) r
 	if err != nil {
 		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
 	}
+	in.checker.releases.record(task, skew)
+	return in.judgeVersions(task, skew)
+}
+
+func (in *inspector) judgeVersions(task readiness.Task, skew usage.Skew) readiness.Finding {
+	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
 	differences, note := []string{skew.Packages, skew.Binaries}, ""
 	if in.cluster.OwnsData(task.Resource) {
-		in.checker.releases.record(task, skew)
 		differences = append(differences, skew.Scripts) // for other servers, the comparison of files is enough
 		if !skew.Relation.AllowsReturn() {
 			note = ". " + readiness.OneWayNote
