@@ -18,9 +18,9 @@ location never vip -inf: c
 	const leaves = "node 1: a attributes standby=on"
 	for state, want := range map[string]string{
 		"":                                      "map[b:[vip]] []",
-		"node 2: b attributes standby=on":       "map[] [{fatal vip would stop, because no other node can take over (b is in standby) false false}]",
-		"location only vip -inf: b":             `map[] [{harmful vip would stop, because no other node can take over (see "crm health") false false}]`,
-		"location cli-ban-vip-on-b vip -inf: b": `map[] [{fatal vip would stop, because no other node can take over (see "crm health") false false}]`,
+		"node 2: b attributes standby=on":       "map[] [{fatal vip would stop, because no other node can take over (b is in standby) false false false}]",
+		"location only vip -inf: b":             `map[] [{harmful vip would stop, because no other node can take over (see "crm health") false false false}]`,
+		"location cli-ban-vip-on-b vip -inf: b": `map[] [{fatal vip would stop, because no other node can take over (see "crm health") false false false}]`,
 		"location there vip 200: b":             "map[] []",
 	} {
 		before := running(t, site+state, "")
