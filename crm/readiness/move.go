@@ -116,6 +116,8 @@ func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker
 			n, _ := after.s.Node(name)
 			if why := whyUnavailable(n); why != "" {
 				reasons = append(reasons, name+" is "+why)
+			} else if after.HasReleaseBan(r.BaseID, name) {
+				reasons = append(reasons, name+" has an older release of "+r.BaseID)
 			} else if r.Promotable && !isRunningMirror(r) { // a disk that could be promoted has its score already
 				mayBePromoted = true
 			}
@@ -132,16 +134,10 @@ func (c *Cluster) outageBlocker(lost []*status.Resource, after *Cluster) Blocker
 
 // withoutManualConstraints returns the cluster without its moves and bans. Resources keep their indexes.
 func (c *Cluster) withoutManualConstraints() *Cluster {
-	conf := c.s.Source.Child("configuration")
-	constraints := conf.Child("constraints")
-	if constraints == nil || !slices.ContainsFunc(constraints.Children(), model.ByHand) {
-		return c
+	if root, dropped := withoutConstraints(c.s.Source, model.ByHand); dropped != nil {
+		return Read(root, c.s.Now)
 	}
-	kept := constraints.WithChildren(slices.DeleteFunc(slices.Clone(constraints.Children()), model.ByHand)...)
-	replaced := func(parent, old, with *cib.Element) *cib.Element {
-		return parent.ReplaceChild(slices.Index(parent.Children(), old), with)
-	}
-	return Read(replaced(c.s.Source, conf, replaced(conf, constraints, kept)), c.s.Now)
+	return c
 }
 
 func (c *Cluster) hasAvailableNode() bool {

@@ -15,6 +15,7 @@ import (
 	"systole/crm/control/catalog"
 	"systole/crm/planning/scheduler/placement"
 	"systole/crm/planning/status"
+	"systole/crm/view/lists"
 	"systole/resources"
 )
 
@@ -25,15 +26,31 @@ type Cluster struct {
 	s                 *status.Status
 	ev                *status.Evaluator
 	eligible          placement.Eligibility
+	releaseBans       []*cib.Element
 	prerequisiteGraph graph                      // see prerequisites.go; nil until it is needed
 	prerequisitesOf   map[string]map[string]bool // caches Cluster.prerequisites
 	virtualIPs        []VirtualIP                // nil until they are needed
 }
 
-// Read reads a cib element.
+// Read reads a cib element. It sets the release bans aside, because a node that has one is expected back, and needs its checks.
 func Read(root *cib.Element, now time.Time) *Cluster {
+	root, bans := withoutConstraints(root, model.IsReleaseBan)
 	s := status.Unpack(root, now)
-	return &Cluster{s: s, ev: s.Evaluator(), eligible: placement.Eligible(s)}
+	return &Cluster{s: s, ev: s.Evaluator(), eligible: placement.Eligible(s), releaseBans: bans}
+}
+
+// withoutConstraints returns a CIB without some of its constraints, and those constraints.
+func withoutConstraints(root *cib.Element, drop func(*cib.Element) bool) (_ *cib.Element, dropped []*cib.Element) {
+	constraints := root.Path("configuration", "constraints")
+	if constraints == nil || !slices.ContainsFunc(constraints.Children(), drop) {
+		return root, nil
+	}
+	kept := constraints.WithChildren(slices.DeleteFunc(slices.Clone(constraints.Children()), drop)...)
+	replaced := func(parent, old, with *cib.Element) *cib.Element {
+		return parent.ReplaceChild(slices.Index(parent.Children(), old), with)
+	}
+	conf := root.Child("configuration")
+	return replaced(root, conf, replaced(conf, constraints, kept)), lists.Filter(constraints.Children(), drop)
 }
 
 func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {

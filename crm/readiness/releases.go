@@ -65,20 +65,23 @@ func isDatabase(agent resources.AgentID) bool { return risk.Server(agent).Kind =
 // OwnsData reports whether a primitive is a server whose data has a format of its own. Any server that depends on a
 // file system may, unless it is known to be a web server.
 func (c *Cluster) OwnsData(id string) bool {
-	isServer, hasMount := false, false
+	i := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == id })
+	if i < 0 {
+		return false
+	}
+	agent := agentOf(&c.s.Resources[i])
+	isTrigger := slices.Contains([]string{".timer", ".path"}, path.Ext(agent.Type))
+	return isDatabase(agent) || IsServer(agent) && !isTrigger && risk.Server(agent).Kind != servers.Web && c.needsMount(id)
+}
+
+// needsMount reports whether a primitive depends on a file system that the cluster mounts.
+func (c *Cluster) needsMount(id string) bool {
 	for i := range c.s.Resources {
-		r := &c.s.Resources[i]
-		switch agent := agentOf(r); {
-		case r.BaseID == id && isDatabase(agent):
+		if r := &c.s.Resources[i]; Mounts(agentOf(r)) && c.prerequisites(id)[r.BaseID] {
 			return true
-		case r.BaseID == id:
-			isTrigger := slices.Contains([]string{".timer", ".path"}, path.Ext(agent.Type))
-			isServer = IsServer(agent) && !isTrigger && risk.Server(agent).Kind != servers.Web
-		case Mounts(agent):
-			hasMount = hasMount || c.prerequisites(id)[r.BaseID]
 		}
 	}
-	return isServer && hasMount
+	return false
 }
 
 // SwitchTasks returns a [Versions] check for each database whose replica on a node is promoted by a move. A replica

@@ -36,6 +36,15 @@ const (
 	BanPrefix  = "cli-ban-"
 )
 
+// ReleaseBanPrefix is the id prefix of a release ban: the daemon's ban of a resource from a node whose release of a server
+// is older than one that has run on the data. See crm/readiness/DESIGN.md.
+const ReleaseBanPrefix = BanPrefix + "older-release-"
+
+// IsReleaseBan reports whether a constraint is a release ban. [ByHand] is true for it too, as it is temporary.
+func IsReleaseBan(e *cib.Element) bool {
+	return ByHand(e) && strings.HasPrefix(e.ID(), ReleaseBanPrefix)
+}
+
 // These are the id prefixes of the constraints of "crm cluster drill", a failover test. A pin bans a resource from all nodes
 // except the one that [NodeOf] returns.
 const (

@@ -33,11 +33,12 @@ type Lookup = func(resources.AgentID) (resources.Agent, error)
 // nothing but recurring monitors and slow operations of other agents. Run all real operations through [Gate.Agents] and
 // [Gate.Fencer], and give the same Gate to the [Checker]. The zero value is ready, and it is safe for concurrent use.
 type Gate struct {
-	mu         sync.Mutex
-	operations []*operation // in progress
-	lastEnded  time.Time    // of an operation
-	current    *validation
-	switched   []fencing.Call // those that have switched a machine, until a round has saved them
+	mu          sync.Mutex
+	operations  []*operation // in progress
+	lastEnded   time.Time    // of an operation
+	current     *validation
+	beforeStart func(ctx context.Context, resource string) // nil until there is a Checker
+	switched    []fencing.Call                             // those that have switched a machine, until a round has saved them
 }
 
 // operation is a real operation in progress. Its agent is anyAgent if it is a fencing.
@@ -94,7 +95,26 @@ func (a gated) Execute(ctx context.Context, op resources.Op) resources.Result {
 		}
 		defer end()
 	}
+	if op.Action == resources.ActionStart {
+		a.gate.announceStart(ctx, op.Resource)
+	}
 	return a.Agent.Execute(ctx, op)
+}
+
+// onStart has f called before each start of a resource.
+func (g *Gate) onStart(f func(ctx context.Context, resource string)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.beforeStart = f
+}
+
+func (g *Gate) announceStart(ctx context.Context, resource string) {
+	g.mu.Lock()
+	f := g.beforeStart
+	g.mu.Unlock()
+	if f != nil {
+		f(ctx, resource)
+	}
 }
 
 func (g *Gate) beginOperation(agent resources.AgentID) (running *validation, end func()) {

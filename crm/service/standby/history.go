@@ -24,6 +24,8 @@ type history struct {
 	Addresses map[string]pages.History // by resource
 	// Switched has a node attribute, by name, for each fence device with which this node has fenced a machine.
 	Switched map[string]string
+	// Lags has, by resource, the difference for which this node has had a release ban. It does not ban itself for that again.
+	Lags map[string]string `json:",omitempty"`
 	// LastRun has the problems that were open when the daemon ended.
 	LastRun lastRun `json:",omitzero"`
 }
@@ -58,7 +60,8 @@ func (f *historyFile) update(change func(*history)) history {
 	if f.saved == nil {
 		f.saved = f.load()
 	}
-	next := history{Addresses: maps.Clone(f.saved.Addresses), Switched: maps.Clone(f.saved.Switched), LastRun: f.saved.LastRun}
+	next := history{Addresses: maps.Clone(f.saved.Addresses), Switched: maps.Clone(f.saved.Switched),
+		Lags: maps.Clone(f.saved.Lags), LastRun: f.saved.LastRun}
 	change(&next)
 	if !reflect.DeepEqual(next, *f.saved) {
 		f.saved = &next
@@ -90,9 +93,10 @@ func (f *historyFile) load() *history {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.warn(err)
 	}
-	loaded := history{Addresses: map[string]pages.History{}, Switched: map[string]string{}, LastRun: h.LastRun}
+	loaded := history{Addresses: map[string]pages.History{}, Switched: map[string]string{}, Lags: map[string]string{}, LastRun: h.LastRun}
 	maps.Copy(loaded.Addresses, h.Addresses)
 	maps.Copy(loaded.Switched, h.Switched)
+	maps.Copy(loaded.Lags, h.Lags)
 	return &loaded
 }
 

@@ -40,7 +40,7 @@ func TestHistoryOutlivesTheDaemon(t *testing.T) {
 
 func TestUnannouncedOutageOutlastsAReload(t *testing.T) {
 	cfg := Config{Node: "a", HistoryFile: filepath.Join(t.TempDir(), "checks.json"), Log: slog.New(slog.DiscardHandler),
-		Announced: func() []problem.Problem { return nil }}
+		Gate: &Gate{}, Announced: func() []problem.Problem { return nil }}
 	before, id := New(cfg), checkID{Key: readiness.Key{Check: readiness.Reachable, Resource: "vip"}}
 	before.assign(addressChecks, map[checkID]string{id: "vip"})
 	before.results.record(readiness.Finding{Key: id.Key, Node: "a"}.With(readiness.Faulty, "status 502"), userRequest)

@@ -27,6 +27,7 @@ const quietTimeout = 5 * time.Second
 type inspector struct {
 	Config
 	checker   *Checker
+	began     time.Time
 	machine   usage.Machine
 	workloads func() []readiness.Workload
 	usages    map[string]usageReply    // by resource
@@ -46,7 +47,7 @@ type inspector struct {
 }
 
 func (c *Checker) newInspector() *inspector {
-	in := &inspector{Config: c.cfg, checker: c, usages: map[string]usageReply{},
+	in := &inspector{Config: c.cfg, checker: c, began: time.Now(), usages: map[string]usageReply{},
 		failing: func(readiness.Key) bool { return false }, peerNeeds: map[string]needsReply{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.refresh()
 	return in
@@ -58,7 +59,8 @@ func (in *inspector) refresh() {
 	if now != in.doc {
 		in.doc = now
 		in.cluster = readiness.Read(now.Root(), time.Now())
-		in.tasks = slices.Concat(in.cluster.UnmountTasks(in.Node), readiness.WithVersions(in.cluster.Tasks(in.Node)), in.cluster.StrayTasks(in.Node))
+		in.tasks = slices.Concat(in.cluster.UnmountTasks(in.Node), readiness.WithVersions(in.cluster.Tasks(in.Node)),
+			in.cluster.StoppedBanTasks(in.Node), in.cluster.StrayTasks(in.Node))
 		in.workloads = sync.OnceValue(func() []readiness.Workload { return in.cluster.Workloads(in.Node) })
 		in.machine = usage.In(in.cluster, &in.checker.cache)
 	}

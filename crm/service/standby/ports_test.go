@@ -228,7 +228,7 @@ func (thirdNode) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestThirdNodeCountsAsAClient(t *testing.T) {
-	h := localAddress{Checker: New(Config{Node: "a", Peers: &http.Client{Transport: thirdNode{}}})}
+	h := localAddress{Checker: New(Config{Gate: &Gate{}, Node: "a", Peers: &http.Client{Transport: thirdNode{}}})}
 	h.Prober, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
 	o := readiness.Observation{Port: readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true, Forwarded: true}}
 	o.Remote.Outcome = readiness.Dropped
@@ -239,7 +239,7 @@ func TestThirdNodeCountsAsAClient(t *testing.T) {
 }
 
 func TestOnlyTheAskedAddressIsInspected(t *testing.T) {
-	c := New(Config{CatchUp: func(context.Context) {}})
+	c := New(Config{Gate: &Gate{}, CatchUp: func(context.Context) {}})
 	id := func(resource string) checkID {
 		return checkID{Key: readiness.Key{Check: readiness.Reachable, Resource: resource}}
 	}

@@ -25,30 +25,66 @@ const releasesTimeout = 3 * time.Second
 // comparison is the result of a [readiness.Versions] check, whether of a round or of a move.
 type comparison struct {
 	usage.Skew
-	peer string
-	at   time.Time
+	peer   string
+	theirs []usage.Program
+	at     time.Time
+	// olderStandbys says what differs for each node, other than the peer, whose release is older than this node's.
+	olderStandbys map[string]string
 }
 
-// releaseTable has the last comparison of each resource. The zero value is empty, and it is safe for concurrent use.
+// releaseTable has what this node knows about the releases of its servers, by resource. Make it with newReleaseTable. It is
+// safe for concurrent use.
 type releaseTable struct {
 	mu   sync.Mutex
 	last map[string]comparison
+	// started is when this node last started the server. A comparison that began earlier is obsolete.
+	started map[string]time.Time
+	// programs are those that the server was last seen to run, on any node.
+	programs map[string][]usage.Program
 }
 
-func (t *releaseTable) record(task readiness.Task, skew usage.Skew) {
+func newReleaseTable() *releaseTable {
+	return &releaseTable{last: map[string]comparison{}, started: map[string]time.Time{}, programs: map[string][]usage.Program{}}
+}
+
+// record stores a comparison, which was made for the cluster as it was at the time began.
+func (t *releaseTable) record(resource string, c comparison, began time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last == nil {
-		t.last = map[string]comparison{}
+	if !t.started[resource].After(began) {
+		t.last[resource] = c
 	}
-	t.last[task.Resource] = comparison{skew, task.Peer, time.Now()}
+}
+
+func (t *releaseTable) get(resource string) comparison {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.last[resource]
+}
+
+// takeForStart returns the last comparison, and forgets it: a later restart must not repeat a ban that was cleared.
+func (t *releaseTable) takeForStart(resource string) comparison {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer delete(t.last, resource)
+	t.started[resource] = time.Now()
+	return t.last[resource]
+}
+
+// remember keeps the programs of a server if it runs. Otherwise it returns those that were kept before.
+func (t *releaseTable) remember(resource string, now []usage.Program) (earlier []usage.Program) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.ContainsFunc(now, func(p usage.Program) bool { return p.IsProcess }) {
+		return t.programs[resource]
+	}
+	t.programs[resource] = now
+	return nil
 }
 
 // current returns the last comparison for a task, unless it was with another node, has expired, or was of other files.
 func (t *releaseTable) current(task readiness.Task) (comparison, bool) {
-	t.mu.Lock()
-	last := t.last[task.Resource]
-	t.mu.Unlock()
+	last := t.get(task.Resource)
 	return last, last.peer == task.Peer && time.Since(last.at) < readiness.ExpiresAfter && !last.IsOutdated()
 }
 

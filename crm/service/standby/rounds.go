@@ -136,6 +136,7 @@ func (c *Checker) recoverPanic(run func()) {
 // standbyRound runs the checks that are due, except for those of this node's addresses.
 func (c *Checker) standbyRound(ctx context.Context, why trigger) {
 	c.publishSwitched(ctx)
+	c.retryBans(ctx)
 	anyDue := why >= routine || c.lastCIB != c.cfg.CIB()
 	c.results.each(func(e *entry) { anyDue = anyDue || !e.finding.Check.OfAddress() && e.isDue(why) })
 	if !anyDue {
@@ -146,15 +147,22 @@ func (c *Checker) standbyRound(ctx context.Context, why trigger) {
 	}
 	skipDevices := time.Since(c.devicesChecked) < deviceInterval
 	in := c.roundInspector(why, skipDevices)
+	cluster, isNewCIB := in.cluster, c.lastCIB != in.doc // the tasks are those of this cluster
 	c.lastCIB = in.doc
 	for _, task := range c.assignTasks(in) {
 		id := checkID{Key: task.Key}
-		if ctx.Err() != nil || !c.results.get(id).isDue(why) {
+		last := c.results.get(id)
+		mayLiftBan := task.Check == readiness.Versions && cluster.HasReleaseBan(task.Resource, c.cfg.Node)
+		if ctx.Err() != nil || !last.isDue(why) && !(mayLiftBan && isNewCIB && last.running == 0) {
 			continue
 		}
+		began := time.Now()
 		if !c.attempt(ctx, in, task, why) { // the abandoned check may still write to the old inspector
 			c.lastDataSearch = &dataSearch{}
 			in = c.roundInspector(why, skipDevices)
+		}
+		if found := c.releases.get(task.Resource); task.Check == readiness.Versions && !found.at.Before(began) {
+			c.updateOwnBan(ctx, cluster, task, found)
 		}
 		if task.Targets != nil && !skipDevices && !c.results.get(id).inconclusive {
 			c.devicesChecked = time.Now()

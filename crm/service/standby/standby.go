@@ -1,8 +1,8 @@
 // Package standby periodically checks that this node could take over the resources that run elsewhere.
 //
 // It also probes this node's virtual IPs as a client would. [Checker.Run] has one goroutine for each of the two jobs,
-// and both write their findings to one table. It never starts a resource, and writes to the CIB only node attributes:
-// about fence devices, and about pages that fail. crm/readiness decides what is checked, and has the DESIGN.md.
+// and both write their findings to one table. It never starts a resource, and writes to the CIB only release bans and node
+// attributes: about fence devices, and about pages that fail. crm/readiness decides what is checked, and has the DESIGN.md.
 package standby
 
 import (
@@ -85,7 +85,7 @@ type Checker struct {
 	lastLayout atomic.Pointer[layout]
 	cache      usage.Cache
 	offers     offerCache
-	releases   releaseTable
+	releases   *releaseTable
 	history    *historyFile
 	lastRun    lastRun // never changes
 	attempts   sync.WaitGroup
@@ -98,11 +98,12 @@ type Checker struct {
 	addresses       map[string]*localAddress
 	hasSeenServices bool
 
-	mu        sync.Mutex                     // guards the following maps
-	collected map[string][]readiness.Finding // by node
-	handovers map[string]standbyRequest      // by resource
-	watchers  map[string]*watcher            // of the addresses, by resource
-	pacers    map[string]*pacer              // by node
+	mu            sync.Mutex // guards the following
+	unwrittenBans []releaseBan
+	collected     map[string][]readiness.Finding // by node
+	handovers     map[string]standbyRequest      // by resource
+	watchers      map[string]*watcher            // of the addresses, by resource
+	pacers        map[string]*pacer              // by node
 }
 
 // group is a set of checks that share their rounds. There are two, so that a slow validation does not delay the addresses.
@@ -120,9 +121,12 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 func New(cfg Config) *Checker {
 	warn := func(err error) { cfg.Log.Warn("cannot keep the history of the checks", "err", err) }
 	file := &historyFile{path: cfg.HistoryFile, warn: warn}
-	return &Checker{cfg: cfg, lastDataSearch: &dataSearch{}, requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
+	c := &Checker{cfg: cfg, releases: newReleaseTable(),
+		lastDataSearch: &dataSearch{}, requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
 		history: file, lastRun: file.update(func(*history) {}).LastRun,
 		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
+	cfg.Gate.onStart(c.banOlderNodes)
+	return c
 }
 
 // Problems returns the confirmed faults, and never waits.

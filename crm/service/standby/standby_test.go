@@ -84,7 +84,7 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 // RoundTrip answers as the node a.
 func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	cfg := m.cfg
-	cfg.Node = r.URL.Host
+	cfg.Node, cfg.Gate = r.URL.Host, &Gate{}
 	w := httptest.NewRecorder()
 	mux := http.NewServeMux()
 	mux.Handle(controlRoute.Path, rpctest.Handler(New(cfg).Mount))

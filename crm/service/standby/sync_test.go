@@ -22,7 +22,7 @@ func TestSyncIsCheckedOnlyWhereACopyIsExpected(t *testing.T) {
 		"another address":       {"eth0", false, true, false},
 		"no director there yet": {"eth0", true, false, false},
 	} {
-		h := localAddress{Checker: New(Config{Node: "a"}), ports: []readiness.Port{{Number: 80, Forwarded: row.forwarded}}}
+		h := localAddress{Checker: New(Config{Gate: &Gate{}, Node: "a"}), ports: []readiness.Port{{Number: 80, Forwarded: row.forwarded}}}
 		h.Directors = []map[string]string{{"sync_interface": row.device}}
 		if _, err := h.checkSync(t.Context(), readiness.Standby{Node: "b", Directs: row.directs}); (err != nil) != row.isDue {
 			t.Errorf("%s: got %v", name, err)

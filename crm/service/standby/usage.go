@@ -33,12 +33,19 @@ func (in *inspector) open(ctx context.Context, resource string) (usage.Server, e
 	return in.machine.Open(ctx, in.workloads()[i])
 }
 
-func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, error) {
+// usage returns what a server uses here. If it does not run, or has just crashed, that is only the programs that it would run.
+func (c *Checker) usage(ctx context.Context, resource string) (u usage.Usage, _ error) {
 	s, err := c.newInspector().open(ctx, resource)
-	if err != nil || !s.Runs {
+	if err == nil && s.Runs {
+		u, err = s.Usage(ctx)
+	}
+	if err != nil {
 		return usage.Usage{}, err
 	}
-	return s.Usage(ctx)
+	if earlier := c.releases.remember(resource, u.Programs); earlier != nil {
+		u.Programs, err = s.Installed(ctx, earlier)
+	}
+	return u, err
 }
 
 // localAndActive returns the local server, and what the same server uses on the active node. The active node is asked once per
@@ -68,24 +75,30 @@ func (in *inspector) unmetUsage(ctx context.Context, task readiness.Task) ([]str
 	return here.Lacks(ctx, task.Peer, there)
 }
 
-func (in *inspector) versionDifference(ctx context.Context, task readiness.Task) (usage.Skew, error) {
+func (in *inspector) versionDifference(ctx context.Context, task readiness.Task) (comparison, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	here, there, err := in.localAndActive(ctx, task)
 	if err != nil {
-		return usage.Skew{}, err
+		return comparison{}, err
 	}
-	return here.Skew(ctx, task.Peer, there.Programs)
+	in.checker.releases.remember(task.Resource, there.Programs)
+	skew, err := here.Skew(ctx, task.Peer, there.Programs)
+	found := comparison{Skew: skew, peer: task.Peer, theirs: there.Programs, at: time.Now()}
+	if err == nil && skew.Relation.MayConvert() {
+		found.olderStandbys = in.olderStandbys(ctx, here, task)
+	}
+	return found, err
 }
 
 func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) readiness.Finding {
-	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
-	skew, err := in.versionDifference(ctx, task)
+	found, err := in.versionDifference(ctx, task)
 	if err != nil {
+		f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
 		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
 	}
-	in.checker.releases.record(task, skew)
-	return in.judgeVersions(task, skew)
+	in.checker.releases.record(task.Resource, found, in.began)
+	return in.judgeVersions(task, found.Skew)
 }
 
 func (in *inspector) judgeVersions(task readiness.Task, skew usage.Skew) readiness.Finding {

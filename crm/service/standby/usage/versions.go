@@ -23,6 +23,12 @@ type Skew struct {
 	// Relation is that of this node's release to the other's. Why explains it, unless the releases are the same.
 	Relation readiness.Relation
 	Why      string
+	// HasCaughtUp is true if it is shown that none of the server's own programs is older, different or missing here.
+	HasCaughtUp bool
+	// Lag names a package of the server that has an older release here, and both releases; "" if there is none.
+	// NewerRuns is true if the other node is running its newer release.
+	Lag       string
+	NewerRuns bool
 
 	changed map[string]time.Time // of the files on this node that were compared
 }
@@ -55,6 +61,9 @@ func (s Server) Skew(ctx context.Context, other string, theirs []Program) (Skew,
 		c.note(readiness.UnknownRelease, fmt.Sprintf("%s and %s start it with different commands", s.Node, other))
 	}
 	skew := c.result()
+	hasProcess := slices.ContainsFunc(theirs, func(p Program) bool { return p.IsProcess })
+	skew.HasCaughtUp = !c.differs && hasSameCommand && len(theirs) > 0 && (hasProcess || s.Server.Title == "") &&
+		!slices.ContainsFunc(theirs, func(p Program) bool { return p.Target == "" })
 	skew.changed = s.changeTimes(own)
 	return skew, nil
 }
@@ -74,6 +83,16 @@ func (s Server) changeTimes(programs []Program) map[string]time.Time {
 		}
 	}
 	return all
+}
+
+// Installed returns what this machine would run in the place of some programs, which the server has run here or elsewhere.
+func (s Server) Installed(ctx context.Context, seen []Program) ([]Program, error) {
+	own, _, err := s.counterparts(ctx, seen)
+	for i := range own {
+		own[i].Use = seen[i].Use
+		own[i].IsLoaded = false
+	}
+	return own, err
 }
 
 // counterparts returns what this machine would run in the place of each of another machine's programs.
@@ -125,6 +144,9 @@ type comparison struct {
 	other                       string
 	packages, binaries, scripts []string
 	reasons                     map[readiness.Relation]string // the first of each kind
+	differs                     bool                          // a program of the server is older, different or missing here
+	lag                         string
+	newerRuns                   bool
 }
 
 func (c *comparison) note(r readiness.Relation, why string) { c.reasons[r] = cmp.Or(c.reasons[r], why) }
@@ -132,6 +154,7 @@ func (c *comparison) note(r readiness.Relation, why string) { c.reasons[r] = cmp
 func (c *comparison) compare(own, theirs Program) {
 	switch {
 	case !own.isIdentified() && c.isMissing(own.Path):
+		c.differs = true
 		c.note(readiness.UnknownRelease, c.Node+" has no "+own.Path)
 	case own.IsDirectory && theirs.IsDirectory:
 		if own.Target != theirs.Target {
@@ -154,6 +177,7 @@ func (c *comparison) compare(own, theirs Program) {
 		} else {
 			c.binaries = append(c.binaries, clause)
 		}
+		c.differs = c.differs || own.isOwnCode()
 		relation := readiness.UnknownRelease
 		if own.isOwnCode() && own.Changed.After(theirs.Changed) {
 			relation = readiness.ChangedRelease
@@ -170,10 +194,15 @@ func (c *comparison) comparePackages(own, theirs Program) {
 	if !slices.Contains(c.packages, clause) {
 		c.packages = append(c.packages, clause)
 	}
+	isOtherRelease := own.isOwnCode() && c.release(own) != c.release(theirs)
 	switch {
 	case isOlder(own.Version, theirs.Version):
 		c.note(readiness.OlderRelease, clause)
-	case own.isOwnCode() && c.release(own) != c.release(theirs):
+		if isOtherRelease && !c.newerRuns {
+			c.lag = fmt.Sprintf("%s has %s %s, but %s has %s", c.Node, own.Package, c.release(own), c.other, c.release(theirs))
+			c.differs, c.newerRuns = true, theirs.IsLoaded
+		}
+	case isOtherRelease:
 		c.note(readiness.NewerRelease, clause)
 	default: // an interpreter, or what may be a security update
 		c.note(readiness.UnknownRelease, clause)
@@ -183,7 +212,7 @@ func (c *comparison) comparePackages(own, theirs Program) {
 func (c *comparison) result() Skew {
 	skew := Skew{
 		Packages: joinFirst(c.packages, "; "), Binaries: joinFirst(c.binaries, "; "), Scripts: joinFirst(c.scripts, "; "),
-		Relation: readiness.SameRelease,
+		Relation: readiness.SameRelease, Lag: c.lag, NewerRuns: c.newerRuns,
 	}
 	for _, r := range []readiness.Relation{
 		readiness.OlderRelease, readiness.UnknownRelease, readiness.ChangedRelease, readiness.NewerRelease,

@@ -102,7 +102,8 @@ func TestEachMachineResolvesItsOwnPrograms(t *testing.T) {
 			} else if isSame := row.want == readiness.SameRelease; before.IsOutdated() == isSame {
 				t.Errorf("IsOutdated is %v", isSame)
 			}
-			if got, err := s.Skew(t.Context(), "a", theirs); err != nil || got.Relation != row.want {
+			if got, err := s.Skew(t.Context(), "a", theirs); err != nil || got.Relation != row.want ||
+				got.HasCaughtUp != (story == "nothing differs" || story == "another directory") {
 				t.Errorf("got %+v, %v", got, err)
 			}
 		})
