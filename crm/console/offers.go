@@ -86,7 +86,8 @@ func isKeptOff(v *effective.View, row *Row, node string) bool {
 	return slices.ContainsFunc(row.Parts, func(id string) bool {
 		part, found := v.Resource(id)
 		outlastsMove := func(b effective.Ban) bool {
-			return b.Resource != row.ID || !strings.HasPrefix(b.Constraint, model.BanPrefix)
+			return b.Resource != row.ID || !strings.HasPrefix(b.Constraint, model.BanPrefix) ||
+				strings.HasPrefix(b.Constraint, model.ReleaseBanPrefix)
 		}
 		return found && slices.ContainsFunc(v.Bans(part, []effective.Attributes{v.Node(node)}), outlastsMove)
 	})

@@ -86,6 +86,8 @@ type ClearFilter struct {
 	AnyPrefer bool
 	// Expired, if not nil, selects only constraints with a rule for which the function returns true.
 	Expired func(rule *cib.Element) bool
+	// ReleaseBans selects the release bans instead, which are otherwise left alone.
+	ReleaseBans bool
 
 	kind string // the ID prefix to select, model.MovePrefix or model.BanPrefix; "" selects both
 }
@@ -114,6 +116,9 @@ func (c ClearFilter) matches(e *cib.Element) bool {
 	if !model.ByHand(e) || e.Get("rsc") != c.Resource || !strings.HasPrefix(e.ID(), c.kind) {
 		return false
 	}
+	if model.IsReleaseBan(e) != c.ReleaseBans {
+		return false
+	}
 	matchesAnyNode := c.Node == "" || c.AnyPrefer && strings.HasPrefix(e.ID(), model.MovePrefix)
 	if !matchesAnyNode && model.NodeOf(e) != c.Node {
 		return false
@@ -137,6 +142,20 @@ func ManualConstraints(root *cib.Element, rsc string) []*cib.Element {
 		}
 	}
 	return out
+}
+
+// WithReleaseBansOf returns root with the release bans of current instead of its own, as far as it has their resources.
+// These bans describe the data and the machines, which an old configuration does not bring back.
+func WithReleaseBansOf(root, current *cib.Element) *cib.Element {
+	root, section := ensure(root, "configuration", "constraints")
+	kept := slices.DeleteFunc(slices.Clone(section.Children()), model.IsReleaseBan)
+	view := effective.Read(root, time.Time{})
+	for e := range current.Path("configuration", "constraints").Each("rsc_location") {
+		if _, exists := view.Resource(e.Get("rsc")); exists && model.IsReleaseBan(e) {
+			kept = append(kept, e)
+		}
+	}
+	return replace(root, section, section.WithChildren(kept...))
 }
 
 // Moved reports whether a move without an expiry pins the resource to the node.

@@ -26,6 +26,8 @@ type Relocation struct {
 	Lifetime string
 	Promoted bool // applies only to the promoted role
 	Force    bool // a move also bans the resource from its current node
+	// AcceptsOlder lets a move remove a release ban from its destination, as Force does too.
+	AcceptsOlder bool
 }
 
 // Relocated describes what [Move] or [BanFrom] did.
@@ -66,6 +68,11 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if followsPrimary && !check.PassesOn(node.Name) {
 		return root, out, exit.Errorf(exit.Unsatisfied, "%s follows a primary, and %s is not the primary; "+
 			"use the server's own switchover", r.Resource, node.Name)
+	}
+	root, lifted := Clear(root, ClearFilter{Resource: s.Resources[s.Top(rsc.Index)].ID, Node: node.Name, ReleaseBans: true})
+	if lifted != nil && !r.Force && !r.AcceptsOlder {
+		return s.Source, out, exit.Errorf(exit.Unsafe, "%s was not moved: %s has an older release than the one that has run on its "+
+			"data; upgrade %[2]s, or add --force if the older release can still read the data", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, ClearFilter{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	for _, member := range WithMembers(root, out.Resource)[1:] { // its earlier move would hold the whole group back

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/admin/change"
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/api/exit"
@@ -157,8 +158,8 @@ func describeDifferences(all []difference) string {
 	return text.String()
 }
 
-// configureRollback replaces the draft with an old configuration, but keeps the current nodes, and the schedule of the
-// site's backups: with an earlier, shorter schedule, the next backup would delete archives.
+// configureRollback replaces the draft with an old configuration, but keeps the current nodes and release bans, and the
+// schedule of the site's backups: with an earlier, shorter schedule, the next backup would delete archives.
 func configureRollback(ctx context.Context, c *Call) error {
 	old, err := c.atVersion(ctx, c.Args[0])
 	if err != nil {
@@ -168,7 +169,7 @@ func configureRollback(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	restored := withConfiguration(e.root(), old.Configuration())
+	restored := change.WithReleaseBansOf(withConfiguration(e.root(), old.Configuration()), e.root())
 	_, hadSite := effective.Read(restored, c.Now()).Resource(catalog.Lamp.Group())
 	if schedule := sitebackup.Read(e.root()); hadSite && schedule.IsChosen() {
 		restored = schedule.Into(restored)

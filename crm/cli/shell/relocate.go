@@ -21,7 +21,7 @@ func resourceBan(ctx context.Context, c *Call) error { return relocate(ctx, c, t
 
 // parseRelocation parses the arguments RESOURCE [NODE] [LIFETIME] [force].
 func (c *Call) parseRelocation() (change.Relocation, error) {
-	r := change.Relocation{Resource: c.Args[0], Force: c.opts.force}
+	r := change.Relocation{Resource: c.Args[0], Force: c.opts.force, AcceptsOlder: c.forced()}
 	for _, a := range c.Args[1:] {
 		switch {
 		case a == "force":
@@ -127,9 +127,9 @@ func resourceClear(ctx context.Context, c *Call) error {
 	if len(c.Args) > 1 {
 		node = c.Args[1]
 	}
-	var ids []string
+	var ids, kept []string
 	err := c.update(ctx, "resource clear", func(root *cib.Element) (*cib.Element, error) {
-		ids = nil // this function runs again after a conflict
+		ids, kept = nil, nil // this function runs again after a conflict
 		if _, err := mustBeNode(root, node); node != "" && err != nil {
 			return nil, err
 		}
@@ -137,9 +137,17 @@ func resourceClear(ctx context.Context, c *Call) error {
 			if _, err := mustExist(root, id); err != nil {
 				return nil, err
 			}
+			before := len(ids)
 			for _, part := range change.WithMembers(root, id) {
 				next, removed := change.Clear(root, change.ClearFilter{Resource: part, Node: node})
 				root, ids = next, append(ids, removed...)
+			}
+			// Clearing a move is routine, and must not let an older release start as a side effect.
+			next, bans := change.Clear(root, change.ClearFilter{Resource: id, Node: node, ReleaseBans: true})
+			if len(ids) == before {
+				root, ids = next, append(ids, bans...)
+			} else {
+				kept = append(kept, bans...)
 			}
 		}
 		return root, nil
@@ -147,6 +155,9 @@ func resourceClear(ctx context.Context, c *Call) error {
 	if err == nil && !c.opts.dryRun {
 		for _, id := range ids {
 			c.Info("removed constraint %s", id)
+		}
+		for _, id := range kept {
+			c.Info("kept constraint %s, which keeps an older release away from the data; repeat the command to remove it too", id)
 		}
 	}
 	return err

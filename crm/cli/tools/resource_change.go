@@ -93,7 +93,11 @@ func (a *resourceCall) clear(p *program) error {
 		}
 		ids = nil // the edit may be tried again
 		if !allResources {
-			root, ids = change.Clear(root, c)
+			if root, ids = change.Clear(root, c); ids == nil { // as in "crm resource clear", a release ban comes last
+				bans := c
+				bans.ReleaseBans = true
+				root, ids = change.Clear(root, bans)
+			}
 			c.Promoted = false // find the constraints that only --promoted has spared, for a warning
 			_, kept = change.Clear(root, c)
 			return root, nil
