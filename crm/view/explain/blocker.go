@@ -183,6 +183,8 @@ func (t *reporter) describeBan(name, location string) string {
 		l, ok := c.(*model.Location)
 		switch {
 		case !ok || l.ID != location:
+		case model.IsReleaseBan(l.Source):
+			return fmt.Sprintf("%s is kept off this node, because a newer release has run on its data (%s)", l.Resource, l.ID)
 		case model.ByHand(l.Source):
 			return fmt.Sprintf("%s is kept off this node by a manual move or ban (%s)", l.Resource, l.ID)
 		case l.Resource != "":

@@ -24,6 +24,10 @@ func (c *finder) findManualOverrides() {
 	var moved []string
 	for _, k := range c.s.Config.Constraints {
 		l, isLocation := k.(*model.Location)
+		if isLocation && model.IsReleaseBan(l.Source) {
+			c.addReleaseBan(l)
+			continue
+		}
 		// Report only constraints made by a move or ban command. One with a lifetime has no Node, and expires by itself.
 		if !isLocation || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) {
 			continue
@@ -36,13 +40,36 @@ func (c *finder) findManualOverrides() {
 			p.Summary = "The ban on " + c.index.Title(l.Resource) + " has not been cleared"
 			p.Cause = "The constraint " + l.ID + " keeps the resource from failing over to the banned node"
 		}
-		if r, ok := c.s.Resource(l.Resource); ok {
-			for _, leaf := range c.leaves(r) {
-				if !slices.Contains(p.Resources, leaf.BaseID) {
-					p.Resources = append(p.Resources, leaf.BaseID)
-				}
-			}
-		}
+		p.Resources = c.primitivesIn(l.Resource)
 		c.add(p)
 	}
+}
+
+// addReleaseBan reports a ban that the daemon has made, unless another server of the same group has one from that node.
+func (c *finder) addReleaseBan(l *model.Location) {
+	p := problem.Problem{
+		Kind: problem.Moved, Subject: l.Resource + "/" + l.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Nodes: []string{l.Node}, Resources: c.primitivesIn(l.Resource), Command: "crm health --check",
+		Summary: c.index.Title(l.Resource) + " cannot fail over to " + l.Node + ", which has an older release",
+		Cause:   "A newer release has been started on the data, and may have converted it",
+		Remedy: "Install the same release on " + l.Node + " and run %s, which lifts the ban. " +
+			`If the older release can still read the data, run "crm resource clear ` + l.Resource + " " + l.Node + `" instead.`,
+	}
+	if difference := l.Source.Get("description"); difference != "" {
+		p.Cause += ": " + difference
+	}
+	if !slices.ContainsFunc(c.found, func(q problem.Problem) bool { return q.ID() == p.ID() }) {
+		c.add(p)
+	}
+}
+
+func (c *finder) primitivesIn(resource string) (ids []string) {
+	if r, ok := c.s.Resource(resource); ok {
+		for _, leaf := range c.leaves(r) {
+			if !slices.Contains(ids, leaf.BaseID) {
+				ids = append(ids, leaf.BaseID)
+			}
+		}
+	}
+	return ids
 }
