@@ -30,7 +30,8 @@ func TestBannedNodeKeepsComparing(t *testing.T) {
 	const ban = "location cli-ban-older-release-app-on-a site -inf: a\n"
 	comparesWithB := func(task Task) bool { return task.Key == Key{Versions, "app"} && task.Peer == "b" }
 	c := running(t, servedData+ban, "")
-	if !c.HasReleaseBan("app", "a") || !slices.ContainsFunc(WithVersions(c.Tasks("a")), comparesWithB) || c.StoppedBanTasks("a") != nil {
+	compares := slices.ContainsFunc(WithVersions(c.Tasks("a")), comparesWithB)
+	if !c.HasReleaseBan("app", "a") || !compares || c.StoppedBanTasks("a") != nil {
 		t.Errorf("while it runs: %+v", c.Tasks("a"))
 	}
 	c = running(t, servedData+ban+"rsc_defaults target-role=Stopped", "")

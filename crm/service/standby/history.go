@@ -93,7 +93,9 @@ func (f *historyFile) load() *history {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.warn(err)
 	}
-	loaded := history{Addresses: map[string]pages.History{}, Switched: map[string]string{}, Lags: map[string]string{}, LastRun: h.LastRun}
+	loaded := history{
+		Addresses: map[string]pages.History{}, Switched: map[string]string{}, Lags: map[string]string{}, LastRun: h.LastRun,
+	}
 	maps.Copy(loaded.Addresses, h.Addresses)
 	maps.Copy(loaded.Switched, h.Switched)
 	maps.Copy(loaded.Lags, h.Lags)

@@ -201,9 +201,8 @@ func (in *inspector) blockerWeight(task readiness.Task, f readiness.Finding) rea
 // The first blocker says that the node was not checked.
 func (c *Checker) lastKnownBlockers(m readiness.Move, node, why string) []readiness.Blocker {
 	cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
-	all := []readiness.Blocker{
-		{Weight: readiness.Unknown, Text: node + " was not checked: " + why, OneWay: slices.ContainsFunc(m.Starts[node], cluster.OwnsData)},
-	}
+	mayConvert := slices.ContainsFunc(m.Starts[node], cluster.OwnsData)
+	all := []readiness.Blocker{{Weight: readiness.Unknown, Text: node + " was not checked: " + why, OneWay: mayConvert}}
 	concerns := cluster.Concerns(m, node)
 	for _, p := range c.cfg.Announced() {
 		key, ours := readiness.KeyOf(p)

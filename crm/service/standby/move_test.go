@@ -46,7 +46,7 @@ func TestMoveAwaitsAFirstResult(t *testing.T) {
 		if got := m.moveBlockers(); !awaits(got) {
 			t.Errorf("without a result: got %+v", got)
 		}
-		time.Sleep(time.Minute)
+		m.after(time.Minute, resources.OK, 0)
 		if got := m.moveBlockers(); got != nil {
 			t.Errorf("after the round: got %+v", got)
 		}
@@ -59,7 +59,7 @@ func TestMoveAwaitsAFirstResult(t *testing.T) {
 		if got := m.moveBlockers(); !awaits(got) {
 			t.Errorf("with another parameter: got %+v", got)
 		}
-		time.Sleep(2 * slowValidation)
+		m.after(2*slowValidation, resources.OK, 0)
 		if got := m.moveBlockers(); got != nil {
 			t.Errorf("the check was not repeated: got %+v", got)
 		}

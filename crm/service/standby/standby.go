@@ -121,9 +121,9 @@ func (g group) has(c readiness.Check) bool { return c.OfAddress() == (g == addre
 func New(cfg Config) *Checker {
 	warn := func(err error) { cfg.Log.Warn("cannot keep the history of the checks", "err", err) }
 	file := &historyFile{path: cfg.HistoryFile, warn: warn}
-	c := &Checker{cfg: cfg, releases: newReleaseTable(),
-		lastDataSearch: &dataSearch{}, requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
-		history: file, lastRun: file.update(func(*history) {}).LastRun,
+	c := &Checker{cfg: cfg, releases: newReleaseTable(), lastDataSearch: &dataSearch{},
+		requests: [groups]chan roundRequest{make(chan roundRequest, maxRequests), make(chan roundRequest, maxRequests)},
+		history:  file, lastRun: file.update(func(*history) {}).LastRun,
 		collected: map[string][]readiness.Finding{}, handovers: map[string]standbyRequest{}, pacers: map[string]*pacer{}}
 	cfg.Gate.onStart(c.banOlderNodes)
 	return c

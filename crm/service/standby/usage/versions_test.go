@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"systole/agents/support/footprint"
 	"systole/agents/systemd"
@@ -53,6 +52,14 @@ func (in installation) link(target string) {
 	in.must(os.Symlink(target, in.path("store")))
 }
 
+// awaitNextFileTime returns once a file would get a later time than all that exist, as these times are coarse.
+func (in installation) awaitNextFileTime() {
+	in.write("clock", "1")
+	for first := changeTime(in.path("clock")); changeTime(in.path("clock")).Equal(first); {
+		in.write("clock", "1")
+	}
+}
+
 func (in installation) unpackBeside(server, script string) {
 	in.write("store-2/server", server)
 	in.write("store-2/app.py", script)
@@ -95,7 +102,7 @@ func TestEachMachineResolvesItsOwnPrograms(t *testing.T) {
 			in.must(err)
 			before, err := s.Skew(t.Context(), "a", theirs)
 			in.must(err)
-			time.Sleep(20 * time.Millisecond) // file times are coarse
+			in.awaitNextFileTime()
 			row.change(in)
 			if row.commandOnB != "" {
 				s = in.server(row.commandOnB)
