@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/cmdtree"
 	"systole/crm/cli/ra"
 	"systole/crm/console"
+	"systole/crm/service/operation"
 )
 
 func main() {
@@ -47,6 +48,8 @@ func run(ctx context.Context, argv []string) int {
 	stdio := cli.OS(name, ra.Open)
 	t := programs[name]
 	switch {
+	case name == "crm":
+		return t(operation.InProcess(ctx), stdio, args)
 	case t != nil:
 		return t(ctx, stdio, args)
 	case name == console.Program: // systoled's child

@@ -42,6 +42,7 @@ import (
 	"systole/crm/service/lvs/doctor"
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
+	"systole/crm/service/operation"
 	"systole/crm/service/report"
 	"systole/crm/service/rpc"
 	"systole/crm/service/secret"
@@ -172,8 +173,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		HistoryFile:    filepath.Join(d.conf.ClusterDir, "checks.json"),
 		Data:           data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
+	d.operations = &operation.Registry{Node: d.id.Node, CIB: d.node.CIB, Changed: d.node.Changed, CatchUp: d.node.CatchUp, Propose: d.node.Propose}
 	d.drills = &drillrunner.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
-		Changed: d.node.Changed, RecordEvent: d.node.Remember,
+		Changed: d.node.Changed, RecordEvent: d.node.Remember, Claim: d.operations.Claim,
 		Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
@@ -195,6 +197,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 			standby.ServedAdminPath:   d.standby.ServedHandler(),
 			inspect.PagesAdminPath:    machine.PagesHandler(),
+			operation.AdminPath:       d.operations.AdminHandler(),
 			templatejob.AdminPath:     d.jobs.AdminHandler(),
 			standby.ReleasesAdminPath: d.standby.ReleasesHandler(),
 		}.handler(),

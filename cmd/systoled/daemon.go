@@ -27,6 +27,7 @@ import (
 	"systole/crm/service/dlm"
 	"systole/crm/service/drillrunner"
 	"systole/crm/service/mountguard"
+	"systole/crm/service/operation"
 	"systole/crm/service/secret"
 	"systole/crm/service/standby"
 	"systole/crm/service/templatejob"
@@ -54,21 +55,22 @@ type daemon struct {
 	guard  *guard.Guard      // silences virtual IPs when the lease ends; nil if the kernel cannot
 	deputy *deputy           // stops the resources if this process dies; nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
-	watchdog watchdog.Device
-	extender *watchdog.Extender // the same device, once there is a node
-	agents   *agents.Registry
-	node     *node.Node
-	dlm      *dlm.Service
-	gossip   *membership.Membership
-	admin    *cluster.Server // joins, removals and keys
-	secrets  *secret.Server
-	vault    *secret.Vault
-	standby  *standby.Checker
-	mounts   *mountguard.Guard
-	claims   *vipclaim.Claimer
-	drills   *drillrunner.Conductor
-	jobs     *templatejob.Server
-	reexec   atomic.Bool // the program is to be re-executed; see reload.go
+	watchdog   watchdog.Device
+	extender   *watchdog.Extender // the same device, once there is a node
+	agents     *agents.Registry
+	node       *node.Node
+	dlm        *dlm.Service
+	gossip     *membership.Membership
+	admin      *cluster.Server // joins, removals and keys
+	secrets    *secret.Server
+	vault      *secret.Vault
+	standby    *standby.Checker
+	mounts     *mountguard.Guard
+	claims     *vipclaim.Claimer
+	operations *operation.Registry
+	drills     *drillrunner.Conductor
+	jobs       *templatejob.Server
+	reexec     atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
 	silences silence.List

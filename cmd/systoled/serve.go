@@ -54,6 +54,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.firewall.keepClean(ctx, d.log) })
 	wait.Go(func() { d.superviseSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
+	wait.Go(func() { d.operations.Run(ctx) })
 	restarts := restarter.Restarter{CIB: d.node.CIB, Changed: d.node.Changed, Backend: d.node.Backend(), Log: d.log}
 	wait.Go(func() { restarts.Run(ctx) })
 	wait.Go(func() { d.takeInSites(ctx) })

@@ -1,6 +1,7 @@
 package goal
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -20,15 +21,16 @@ import (
 // This file finds out whether a planned move (a standby, a move or a ban) has broken a service, so that the command can
 // undo it. It records what works before the move, and afterwards waits until the same things work again.
 //
-// A service works if it runs, and its virtual IPs pass the client check: the daemon connects to them as a client would.
+// A service works if it runs, its own check passes (evidence.go), and its virtual IPs pass the client check: the daemon
+// connects to them as a client would.
 
 const (
 	// promotionTimeout is how long a service may stay down in an idle cluster.
 	// An agent may need time to raise its promotion score.
 	promotionTimeout = 15 * time.Second
 	// answerTimeout is how long the client check may stay without a result after the move. It outlasts the warm-up
-	// that the daemon gives the server behind an address.
-	answerTimeout = time.Minute
+	// that the daemon gives the server behind an address, and the minute that a unit's check gives its server to open its port.
+	answerTimeout = 75 * time.Second
 	// baselineTimeout bounds the client check before a move, which must not hold up the move from a sick node.
 	baselineTimeout = 10 * time.Second
 	pollInterval    = time.Second
@@ -42,11 +44,21 @@ type MoveWatch struct {
 	services []string
 	// addresses has the client check of each virtual IP among them that served something.
 	addresses map[string]readiness.Finding
+	// verified has the primitives whose check or client check has passed after the move.
+	verified map[string]bool
+	last     *status.Status // the one on which the verdict rests
+}
+
+// verdict is what one round of checks has found after a move. Each field describes one finding, or is "".
+type verdict struct {
+	fault       string // something that worked before has failed
+	stillBroken string // a service serves nobody, and did not before either
+	unknown     string // a check has no result yet
 }
 
 // WatchMove records what works now. Call it before the move is committed.
 func WatchMove(ctx context.Context, src *source.Source, before *cib.Element, move readiness.Move) *MoveWatch {
-	w := &MoveWatch{move: move, before: status.Unpack(before, time.Now())}
+	w := &MoveWatch{move: move, before: status.Unpack(before, time.Now()), verified: map[string]bool{}}
 	for _, p := range primitivesIn(w.before, "") {
 		starts := func(node string) bool { return slices.Contains(move.Starts[node], p.id) }
 		if p.servingNodes() != nil && slices.ContainsFunc(move.Nodes(), starts) {
@@ -120,6 +132,7 @@ func (w *MoveWatch) AwaitFailure(
 		if err != nil {
 			return "", err
 		}
+		w.last = now
 		if hadToWait := time.Since(asked) > pollInterval; hadToWait {
 			lastBusy = time.Now()
 		}
@@ -144,9 +157,13 @@ func (w *MoveWatch) AwaitFailure(
 			if firstClientCheck.IsZero() {
 				firstClientCheck = time.Now()
 			}
-			fault, unknown := w.checkAsClient(ctx, src, now)
-			if fault != "" {
+			clients, monitors := w.checkAsClient(ctx, src, now), w.checkMonitors(now)
+			if fault := cmp.Or(clients.fault, monitors.fault); fault != "" {
 				return fault, nil
+			}
+			unknown := cmp.Or(clients.unknown, monitors.unknown)
+			if broken := cmp.Or(clients.stillBroken, monitors.stillBroken); broken != "" && unknown == "" {
+				return "", exit.Errorf(exit.Unsatisfied, "%s; the change stays, because that did not work before it either", broken)
 			}
 			clientsWereServed = unknown == ""
 			if clientsWereServed {
@@ -215,32 +232,35 @@ func (w *MoveWatch) isStuck(now *status.Status) bool {
 	return false
 }
 
-// checkAsClient has the addresses checked, and returns the first fault, or else the first check without a result.
-func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *status.Status) (fault, unknown string) {
+// checkAsClient has the addresses checked.
+func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *status.Status) (v verdict) {
 	unreported := slices.Sorted(maps.Keys(w.addresses)) // an address is removed once its finding has been read
-	findings, err := clientChecks(ctx, src, standby.ServedRequest{Resources: unreported, Fresh: true})
-	if err != nil {
-		return "", source.Message(err)
+	findings, err := clientChecks(ctx, src, standby.ServedRequest{Resources: w.services, Fresh: true})
+	if err != nil && unreported != nil {
+		return verdict{unknown: source.Message(err)}
 	}
 	for _, f := range findings {
-		before := w.addresses[f.Resource]
+		before, hasServed := w.addresses[f.Resource]
 		_, isFaulty := f.Problem()
+		lost, _ := readiness.ComparePages(before.Pages, f.Pages)
+		unserved := fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail)
+		switch {
+		case isFaulty && hasServed && (before.IsSound() || lost != nil):
+			v.fault = unserved
+		case !f.Verdict.Concludes(), hasServed && reachedServer(before) && !reachedServer(f), isFaulty && lacksResult(before.Pages, f.Pages):
+			v.unknown = cmp.Or(v.unknown, f.String())
+		case f.Verdict == readiness.Faulty && !hasServed && !servesPage(f):
+			v.stillBroken = unserved
+		}
 		// A page that was broken before the move is no reason to undo it, and hides no other page.
-		if lost, _ := readiness.ComparePages(before.Pages, f.Pages); isFaulty && (before.IsSound() || lost != nil) {
-			return fmt.Sprintf("clients are not served by %s on %s (%s)", f.Resource, f.Node, f.Detail), ""
-		}
-		provesLessThanBefore := reachedServer(before) && !reachedServer(f) || isFaulty && lacksResult(before.Pages, f.Pages)
-		isInconclusive := !f.Verdict.Concludes() || provesLessThanBefore
-		if isInconclusive && unknown == "" {
-			unknown = f.String()
-		}
+		w.verified[f.Resource] = f.Verdict == readiness.Passed || f.Verdict == readiness.Noted || servesPage(f)
 		unreported = slices.DeleteFunc(unreported, func(id string) bool { return id == f.Resource })
 	}
 	// The daemon leaves an address out while it, or a resource behind it, does not run normally.
-	if unknown == "" && len(unreported) > 0 && !w.wasStopped(now) {
-		unknown = unreported[0] + " or a resource behind it is not running normally"
+	if len(unreported) > 0 && !w.wasStopped(now) {
+		v.unknown = cmp.Or(v.unknown, unreported[0]+" or a resource behind it is not running normally")
 	}
-	return "", unknown
+	return v
 }
 
 // lacksResult reports whether a page that was served before has no result now, as while its server may still be starting.
@@ -258,52 +278,4 @@ func lacksResult(before, now readiness.PageStates) bool {
 func (w *MoveWatch) wasStopped(now *status.Status) bool {
 	current := primitivesIn(now, "").byID()
 	return slices.ContainsFunc(w.services, func(id string) bool { return current[id].disabled() })
-}
-
-// Home is the node on which a top-level resource was before a move.
-type Home struct {
-	Resource, Node string
-	Promoted       bool
-}
-
-// NotHome waits until the cluster is idle, and returns the homes of the resources that are not in service there. A
-// clone that served on several nodes has no home.
-func (w *MoveWatch) NotHome(ctx context.Context, src *source.Source) (homes []Home, _ error) {
-	now, err := idleStatus(ctx, src)
-	if err != nil {
-		return nil, err
-	}
-	before, current := primitivesIn(w.before, "").byID(), primitivesIn(now, "").byID()
-	for _, id := range w.services {
-		nodes, r := before[id].servingNodes(), before[id].instances[0]
-		hasHome := len(nodes) == 1
-		if !hasHome || current[id].disabled() || slices.Contains(current[id].servingNodes(), nodes[0]) {
-			continue
-		}
-		home := Home{Resource: w.before.Resources[w.before.Top(r.Index)].ID, Node: nodes[0], Promoted: r.Promotable}
-		if !slices.Contains(homes, home) {
-			homes = append(homes, home)
-		}
-	}
-	return homes, nil
-}
-
-// AwaitHome waits until all services are back, and returns an error that names those that are not.
-func (w *MoveWatch) AwaitHome(ctx context.Context, src *source.Source) error {
-	if err := Idle(ctx, src); err != nil {
-		return err
-	}
-	for began := time.Now(); ; {
-		away, err := w.NotHome(ctx, src)
-		if err != nil || away == nil {
-			return err
-		}
-		if time.Since(began) > promotionTimeout || !wake.Sleep(ctx, pollInterval) {
-			var missed []string
-			for _, home := range away {
-				missed = append(missed, WithExplainHint(home.Resource, "is not back on "+home.Node))
-			}
-			return fmt.Errorf("%s", strings.Join(missed, "\n"))
-		}
-	}
 }

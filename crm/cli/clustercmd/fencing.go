@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/admin/change"
-	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli"
@@ -33,7 +32,7 @@ import (
 func fencingCommand() *shell.Command {
 	return &shell.Command{
 		Name: "fencing", Args: "setup " + strings.Join(fencesetup.Names(), "|") + " [[NODE.]NAME=VALUE]…", Min: 2, Max: -1,
-		Short: "Set up fencing, test it from each node, and turn it on", Changes: true, Run: clusterFencing,
+		Short: "Set up fencing, test it from each node, and turn it on", Changes: true, Run: clusterFencing, NeedsJob: shell.Always,
 		Complete: shell.ByPosition(shell.Words("setup"), shell.Words(fencesetup.Names()...), shell.Words()),
 		Flags: func(fs *pflag.FlagSet) {
 			fs.BoolP("yes", "y", false, "do not ask for settings or for confirmation")
@@ -71,9 +70,6 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	}
 	machines := fencesetup.Client{API: client}
 	r := fencesetup.Request{Kind: kind, Args: settings, CIB: c.Source.Read, Machines: machines, Secrets: secret.Admin{API: client}}
-	if r.Person, err = newFencingDialogue(ctx, c); err != nil {
-		return err
-	}
 	st, err := c.DaemonStatus(ctx)
 	if err != nil {
 		return err
@@ -87,11 +83,14 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 			return err
 		}
 	}
-	release, err := machines.Lock(ctx, r.Nodes, func() { c.Info("waiting for another fencing setup to finish") })
+	ctx, end, err := c.BeginOperation(ctx)
 	if err != nil {
-		return source.WithExitCode(err)
+		return err
 	}
-	defer release()
+	defer end()
+	if r.Person, err = newFencingDialogue(ctx, c); err != nil {
+		return err
+	}
 	plan, err := fencesetup.Make(ctx, r)
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)

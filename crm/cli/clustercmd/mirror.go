@@ -79,12 +79,11 @@ func protectMirror(ctx context.Context, c *shell.Call, name string, nodes []stri
 		return nil
 	}
 	machines := fencesetup.Client{API: client}
-	noteWaiting := func() { c.Info("waiting for another change of the mirror or the fencing to finish") }
-	release, err := machines.Lock(ctx, slices.Sorted(slices.Values(nodes)), noteWaiting)
+	ctx, end, err := c.BeginOperation(ctx)
 	if err != nil {
-		return source.WithExitCode(err)
+		return err
 	}
-	defer release()
+	defer end()
 	protected, err := fencesetup.Protect(ctx, machines, nodes, mirrorParameters(doc, name, c.Now()))
 	if err == nil {
 		c.IO.Printf("The mirror %s has a shared secret on %s, and its disks can be compared.\n",

@@ -4,17 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
-	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
+	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
 	"systole/crm/readiness"
+	"systole/crm/service/operation"
 )
 
-// This file commits a planned move: a standby, a move or a ban. It first checks that the services could run on their
+// This file carries out a planned move: a standby, a move or a ban. It first checks that the services could run on their
 // new nodes. With -w (wait), it also follows the move, and undoes it if a service that worked before fails there.
 
 // plannedMove is a change that sends services to other nodes.
@@ -33,63 +34,128 @@ type plannedMove struct {
 // errUndone is wrapped in the error of a move that has failed, and was taken out of the configuration again.
 var errUndone = errors.New("was undone")
 
+// moveRun is one planned move as an operation.
+type moveRun struct {
+	*Call
+	plannedMove
+	check          moveCheck
+	before, edited *cib.Element    // the CIB before and after the commit
+	watch          *goal.MoveWatch // nil unless the move is followed
+	missedGoal     error           // what the commit has to report, unless a failure explains it
+	notHome        error           // why an undo has not brought all services back
+}
+
 // commitMove checks a move, commits it, and undoes it if it fails.
 func (c *Call) commitMove(ctx context.Context, m plannedMove) error {
 	if m.unchecked || !c.checksMoves(ctx) {
 		_, err := c.store(ctx, c.Source, m.proposal)
 		return err
 	}
-	check := moveCheck{Call: c, destinations: m.destinations}
-	var before, edited *cib.Element
-	var watch *goal.MoveWatch // nil unless the command waits
-	// The check is part of the edit, which is repeated after a conflict. So it judges the very configuration that is
-	// changed, and of two commands that run at once, the second sees the move of the first.
-	checked := m.proposal
-	checked.edit = func(root *cib.Element) (_ *cib.Element, err error) {
-		if edited, err = m.edit(root); err != nil {
-			return nil, err
-		}
-		if err := check.run(ctx, root, edited); err != nil {
-			return nil, err
-		}
-		before = root
-		if c.Waits() && !c.opts.dryRun {
-			watch = goal.WatchMove(ctx, c.Source, root, check.move)
-		}
-		return edited, nil
-	}
-	after, err := c.store(ctx, c.Source, checked)
-	isCommitted := after != nil
-	goalWasMissed := exit.Of(err) == exit.Unsatisfied
-	hasOtherError := err != nil && !goalWasMissed
-	followsMove := isCommitted && !hasOtherError && watch != nil && !check.acceptsOutage()
-	if !followsMove {
+	ctx, end, err := c.BeginOperation(ctx)
+	if err != nil {
 		return err
 	}
-	failure, waitErr := watch.AwaitFailure(ctx, c.Source, goalWasMissed, m.goals...)
-	if failure == "" {
-		return errors.Join(err, waitErr)
+	defer end()
+	r := &moveRun{Call: c, plannedMove: m, check: moveCheck{Call: c, destinations: m.destinations}}
+	if !c.Waits() || c.opts.dryRun {
+		return r.commit(ctx)
 	}
-	if len(check.unprovenReleases()) > 0 {
-		return exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because a newer release may have converted "+
-			"the data. Repair the service where it is, or run %s if the old release can still read the data",
-			failure, m.what, m.undoCommand)
+	// The user is asked first, because the steps may outlast the terminal.
+	if base, err := c.Source.Read(ctx); err != nil {
+		return err
+	} else if _, err := r.checkedEdit(ctx, base.Root()); err != nil {
+		return err
 	}
-	if m.undo == nil {
-		m.undo = func(ctx context.Context) error { return c.revert(ctx, before, edited) }
-	}
-	return c.undoMove(ctx, m, watch, failure)
+	return operation.Outlast(api.OutlastingReloads(ctx), r.run, func() exit.Code {
+		c.Warn(`%s goes on, and is undone if it fails; "crm status" shows its progress`, m.what)
+		return exit.Error
+	})
 }
 
-// undoMove takes a failed move out of the configuration, and brings its services back. It always returns an error.
-func (c *Call) undoMove(ctx context.Context, m plannedMove, watch *goal.MoveWatch, failure string) error {
-	c.Warn("%s; undoing %s", failure, m.what)
-	if err := m.undo(ctx); err != nil {
-		return exit.Errorf(exit.Unsatisfied, "%s, and %s could not be undone: %v; run %s",
-			failure, m.what, err, m.undoCommand)
+func (r *moveRun) run(ctx context.Context) error {
+	undoing, err := operation.Run(ctx,
+		operation.Step{Name: r.what, Do: r.commit, Undo: r.takeBack},
+		operation.Step{Name: "see that the services work", Do: r.verify},
+	)
+	switch {
+	case undoing.Tried == 0:
+		return err
+	case undoing.Errors != nil:
+		return exit.Errorf(exit.Unsatisfied, "%v, and %v; run %s", err, undoing.Errors[0], r.undoCommand)
 	}
-	undone := fmt.Errorf("%s %w, because %s", m.what, errUndone, failure)
-	return exit.With(exit.Unsatisfied, errors.Join(undone, c.bringHome(ctx, watch)))
+	return exit.With(exit.Unsatisfied, errors.Join(fmt.Errorf("%s %w, because %v", r.what, errUndone, err), r.notHome))
+}
+
+// checkedEdit makes the change, and checks it. The commit repeats it after a conflict, so the check judges the very
+// configuration that is changed.
+func (r *moveRun) checkedEdit(ctx context.Context, root *cib.Element) (_ *cib.Element, err error) {
+	if r.edited, err = r.plannedMove.edit(root); err != nil {
+		return nil, err
+	}
+	r.before = root
+	return r.edited, r.check.run(ctx, root, r.edited)
+}
+
+func (r *moveRun) commit(ctx context.Context) error {
+	checked := r.proposal
+	checked.edit = func(root *cib.Element) (*cib.Element, error) {
+		edited, err := r.checkedEdit(ctx, root)
+		if err == nil && r.Waits() && !r.opts.dryRun && !r.check.acceptsOutage() {
+			r.watch = goal.WatchMove(ctx, r.Source, root, r.check.move)
+		}
+		return edited, err
+	}
+	after, err := r.store(ctx, r.Source, checked)
+	if isCommitted := after != nil; isCommitted && r.watch != nil && exit.Of(err) == exit.Unsatisfied {
+		r.missedGoal = err
+		return nil
+	}
+	return operation.Final(err)
+}
+
+// verify waits for the verdict. Its error is final unless the move is to be undone.
+func (r *moveRun) verify(ctx context.Context) error {
+	if r.watch == nil {
+		return nil
+	}
+	failure, err := r.watch.AwaitFailure(ctx, r.Source, r.missedGoal != nil, r.goals...)
+	if failure == "" {
+		if err = errors.Join(r.missedGoal, err); err == nil {
+			r.infoEach(r.watch.Unverified())
+		}
+		return operation.Final(err)
+	}
+	unproven := r.check.unproven
+	hasRun := func(u readiness.Unproven) bool { return r.watch.MayHaveStarted(u.Resource, u.Node) }
+	if i := slices.IndexFunc(unproven, hasRun); i >= 0 {
+		return operation.Final(exit.Errorf(exit.Unsatisfied, "%s; %s was not undone, because %s may have converted its data: %s. "+
+			"Repair the service where it is. If the old release can still read the data, go back with: %s",
+			failure, r.what, unproven[i].Resource, unproven[i].Why, r.commandToGoBack(unproven[i].Resource)))
+	}
+	r.Warn("%s; undoing %s", failure, r.what)
+	return errors.New(failure)
+}
+
+// commandToGoBack returns the command that brings a server back to its old node, past any ban of the older release.
+func (r *moveRun) commandToGoBack(id string) string {
+	home, hasHome := r.watch.HomeOf(id)
+	if !hasHome {
+		return r.undoCommand
+	}
+	return fmt.Sprintf("%s && crm resource move --force %s %s", r.undoCommand, home.ID, home.Node)
+}
+
+// takeBack takes a failed move out of the configuration, and brings its services back.
+func (r *moveRun) takeBack(ctx context.Context) (err error) {
+	if r.undo != nil {
+		err = r.undo(ctx)
+	} else {
+		err = r.revert(ctx, r.before, r.edited)
+	}
+	if err == nil {
+		r.notHome = r.watch.BringHome(ctx, r.Source, r.undoOrigin(), r.progress)
+	}
+	return err
 }
 
 // undoOrigin is the name of an undo in the history of the configuration.
@@ -106,37 +172,6 @@ func (c *Call) revert(ctx context.Context, before, after *cib.Element) error {
 		return withConfiguration(root, conf), nil
 	})
 	return err
-}
-
-// pinLifetime ends the constraints of bringHome if the command is killed.
-const pinLifetime = 15 * time.Minute
-
-// bringHome moves the services back to their old nodes, with temporary location constraints (pins). Undoing the change
-// is not enough, because stickiness holds a service where it runs, even if it serves nobody there.
-func (c *Call) bringHome(ctx context.Context, watch *goal.MoveWatch) error {
-	away, err := watch.NotHome(ctx, c.Source)
-	if err != nil || away == nil {
-		return err
-	}
-	for _, home := range away { // the old node's mirror or replica may have to catch up first
-		if err := goal.AwaitData(ctx, c.Source, home.Node, c.progress); err != nil {
-			return err
-		}
-	}
-	before, pinned, err := c.Source.Update(ctx, c.undoOrigin(), func(root *cib.Element) (*cib.Element, error) {
-		for _, home := range away {
-			root = change.Prefer(root, change.Location{
-				Resource: home.Resource, Node: home.Node, Promoted: home.Promoted, Until: c.Now().Add(pinLifetime),
-			})
-		}
-		return root, nil
-	})
-	if err != nil {
-		return err
-	}
-	err = watch.AwaitHome(ctx, c.Source)
-	unpinErr := c.revert(context.WithoutCancel(ctx), before.Root(), pinned.Root()) // even after Ctrl-C
-	return errors.Join(err, unpinErr, c.Idle(ctx))
 }
 
 func (c *Call) progress(line string) { c.Info("%s", line) }

@@ -11,6 +11,7 @@ import (
 
 	"systole/crm/api/exit"
 	"systole/crm/cli"
+	"systole/crm/service/operation"
 )
 
 // This file has the prompts with which a command asks the user for confirmation or input.
@@ -34,16 +35,28 @@ func (c *Call) Confirm(ctx context.Context, question string) error {
 // Prompt returns a function that asks the user a question, or nil without a terminal. It writes the question to
 // standard error, because standard output may be a document.
 func (c *Call) Prompt(ctx context.Context) func(question string) (string, error) {
-	if c.prompter != nil || !c.OnTerminal() {
-		return c.prompter
-	}
-	return func(question string) (string, error) {
-		fmt.Fprint(c.IO.Err, question)
-		line, err := cli.ReadLine(ctx, c.IO.In.(*os.File))
-		if err != nil {
-			fmt.Fprintln(c.IO.Err)
+	prompt := c.prompter
+	if prompt == nil && !c.OnTerminal() {
+		return nil
+	} else if prompt == nil {
+		prompt = func(question string) (string, error) {
+			fmt.Fprint(c.IO.Err, question)
+			line, err := cli.ReadLine(ctx, c.IO.In.(*os.File))
+			if err != nil {
+				fmt.Fprintln(c.IO.Err)
+			}
+			return string(line), err
 		}
-		return string(line), err
+	}
+	return func(question string) (answer string, err error) {
+		err = operation.WhileAsking(ctx, func() (err error) {
+			answer, err = prompt(question)
+			return err
+		})
+		if err != nil {
+			return "", err
+		}
+		return answer, nil
 	}
 }
 

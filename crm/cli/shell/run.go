@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api/exit"
 	"systole/crm/config/clitext"
+	"systole/crm/service/operation"
 )
 
 // This file dispatches a command line, and moves between levels, which work like directories (cd, up, ls).
@@ -40,6 +41,13 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	c, err := target.parse(sh, s.Skip(consumed-1), args)
 	if err != nil {
 		return err
+	}
+	if sh.hasOneCommand && sh.Source.Live() && !sh.opts.dryRun && target.NeedsJob != nil && target.NeedsJob(c) {
+		if status, isStarted := operation.StartJob(ctx); isStarted && status != 0 {
+			return exit.With(status, ErrReported)
+		} else if isStarted {
+			return nil
+		}
 	}
 	if err := target.Run(ctx, c); err != nil {
 		if target.inside("configure") && !sh.level.inside("configure") {

@@ -35,6 +35,7 @@ type Shell struct {
 	root                 *Command
 	edit                 *editSession // the configuration being edited, nil when none is open
 	isInteractive        bool         // a user types the commands
+	hasOneCommand        bool         // the only command is on crm's command line
 	quit                 bool         // the session has ended
 	keepsOptions         bool         // the running script has the line [keepOptions]
 	// prompter asks the user in an interactive session, and is nil elsewhere.
@@ -179,6 +180,7 @@ func (sh *Shell) single(ctx context.Context, args []string) error {
 	if sh.opts.file != "" {
 		return exit.Errorf(exit.Usage, "commands cannot come from both %s and the command line; leave out either -f or %q", sh.opts.file, strings.Join(args, " "))
 	}
+	sh.hasOneCommand = true
 	return sh.run(ctx, clitext.FromArgs(args))
 }
 

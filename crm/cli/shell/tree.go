@@ -153,10 +153,10 @@ func resourceCommands() []*Command {
 				"A refused reload does not count as a failure. Members of a group that have no reload action are skipped."},
 		{Name: "promote", Args: "RESOURCE", Short: "Allow a promotable clone to be promoted", Min: 1, Max: 1, Changes: true, Run: setRole("Promoted", goal.Promoted), Complete: Resources},
 		{Name: "demote", Args: "RESOURCE", Short: "Demote a promotable clone and keep it unpromoted", Min: 1, Max: 1, Changes: true, Run: setRole("Unpromoted", goal.Demoted), Complete: Resources},
-		{Name: "move", Aliases: []string{"migrate"}, Args: "RESOURCE [NODE] [LIFETIME] [force]", Short: "Move a resource to a node, or off its current node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceMove, Complete: ByPosition(Resources, Nodes, Words("force")),
+		{Name: "move", Aliases: []string{"migrate"}, Args: "RESOURCE [NODE] [LIFETIME] [force]", Short: "Move a resource to a node, or off its current node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceMove, NeedsJob: followsMove, Complete: ByPosition(Resources, Nodes, Words("force")),
 			Long: "Creates a location constraint that remains until you run crm resource clear, or until LIFETIME (such as PT5M) expires. " +
 				"The nodes are checked first. --force skips that check; the word force and crm -F also ban the resource from its current node.", Example: "crm resource move web b PT10M"},
-		{Name: "ban", Args: "RESOURCE [NODE] [LIFETIME]", Short: "Keep a resource off a node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceBan, Complete: ByPosition(Resources, Nodes)},
+		{Name: "ban", Args: "RESOURCE [NODE] [LIFETIME]", Short: "Keep a resource off a node", Min: 1, Max: 4, Changes: true, Flags: forceMoveFlag, Run: resourceBan, NeedsJob: followsMove, Complete: ByPosition(Resources, Nodes)},
 		{Name: "clear", Aliases: []string{"unmove", "unmigrate", "unban"}, Args: "RESOURCE [NODE]", Short: "Remove the constraints created by move and ban", Min: 1, Max: 2, Changes: true, Run: resourceClear, Complete: ByPosition(Resources, Nodes)},
 		{Name: "cleanup", Args: "[RESOURCE] [NODE] [force]", Short: "Clear resource failures", Max: 3, Changes: true, Run: resourceCleanup("--cleanup"), Complete: ByPosition(Resources, Nodes)},
 		{Name: "refresh", Aliases: []string{"reprobe"}, Args: "[RESOURCE] [NODE] [force]", Short: "Clear the operation history and re-probe resources", Max: 3, Run: resourceCleanup("--refresh"), Complete: ByPosition(Resources, Nodes)},
@@ -187,7 +187,7 @@ func nodeCommands() []*Command {
 	return []*Command{
 		{Name: "show", Aliases: []string{"list"}, Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
 		{Name: "status", Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
-		{Name: "standby", Args: "[NODE…] [reboot|forever]", Short: "Put nodes in standby, moving all resources off them", Max: -1, Changes: true, Flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs) }, Run: nodeStandby, Complete: Nodes},
+		{Name: "standby", Args: "[NODE…] [reboot|forever]", Short: "Put nodes in standby, moving all resources off them", Max: -1, Changes: true, Flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs) }, Run: nodeStandby, NeedsJob: followsMove, Complete: Nodes},
 		{Name: "online", Args: "[NODE…]", Short: "Take nodes out of standby; with -w, wait until their data has caught up", Max: -1, Changes: true, Flags: all, Run: nodeOnline, Complete: Nodes},
 		{Name: "maintenance", Args: "[NODE…]", Short: "Put nodes into maintenance mode, leaving their resources unmanaged", Max: -1, Changes: true, Flags: all, Run: setNodeFlag("node maintenance", "maintenance", "true"), Complete: Nodes},
 		{Name: "ready", Args: "[NODE…]", Short: "Take nodes out of maintenance mode", Max: -1, Changes: true, Flags: all, Run: clearNodeFlag("node ready", "maintenance"), Complete: Nodes},

@@ -81,6 +81,10 @@ func templateCommand(t *template.Template) *shell.Command {
 		"Without --apply, the command only prints the configuration and the steps that it would take."
 	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
 	c.Run = func(ctx context.Context, c *shell.Call) error { return runTemplate(ctx, c, t) }
+	c.NeedsJob = func(c *shell.Call) bool {
+		task, err := chosenTask(c)
+		return err == nil && task != printSite
+	}
 	return c
 }
 
@@ -199,16 +203,16 @@ func (s *session) run(ctx context.Context, answers form.Answers) error {
 	if s.client == nil {
 		return s.writeOffline(ctx, answers)
 	}
-	if q := s.template.Questions(s.Cluster); s.task == printSite || s.onlyShows() {
-		if err := s.inspectCluster(ctx, q); err != nil {
-			return err
-		}
-	} else {
-		turn, err := s.awaitTurn(ctx, q)
+	if s.task != printSite && !s.onlyShows() {
+		working, end, err := s.BeginOperation(ctx)
 		if err != nil {
 			return err
 		}
-		defer turn.Close()
+		defer end()
+		ctx = working
+	}
+	if err := s.inspectCluster(ctx, s.template.Questions(s.Cluster)); err != nil {
+		return err
 	}
 	if err := s.findSite(ctx, answers); err != nil {
 		return err

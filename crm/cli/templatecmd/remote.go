@@ -17,7 +17,7 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/control/catalog"
-	"systole/crm/service/inspect"
+	"systole/crm/service/operation"
 	"systole/crm/service/templatejob"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/builtin"
@@ -42,6 +42,8 @@ type order struct {
 	Task     template.Task    `json:"task"`
 	Template catalog.Template `json:"template,omitempty"`
 	Goal     template.Goal    `json:"goal,omitzero"`
+	// Operation is the ID of the command's operation, which the job joins.
+	Operation string `json:"operation,omitempty"`
 	// OnlyUpdates is true if the machine needs nothing besides its update.
 	OnlyUpdates bool `json:"only_updates,omitempty"`
 	// Consents are the steps in the confirmed plan that format or copy.
@@ -78,16 +80,22 @@ func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []templa
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
 	}
+	var steps []operation.Step
 	for _, job := range jobs {
 		o := order{
-			Task: job.Task, Template: s.template.Name, Goal: goal, OnlyUpdates: job.OnlyUpdates,
+			Task: job.Task, Template: s.template.Name, Goal: goal, Operation: operation.ID(ctx), OnlyUpdates: job.OnlyUpdates,
 			Consents: job.Consents(), RemovalMode: s.removalMode(), Force: s.force, Proxy: proxy,
 		}
-		if err := s.runJob(ctx, job.Node, o); err != nil {
-			return fmt.Errorf("on %s: %w", job.Node, err)
-		}
+		// Nothing is undone: each job leaves its machine consistent, and the same command does the rest.
+		steps = append(steps, operation.Step{Name: fmt.Sprint(job.Task, " on ", job.Node), Do: func(ctx context.Context) error {
+			if err := s.runJob(ctx, job.Node, o); err != nil {
+				return fmt.Errorf("on %s: %w", job.Node, err)
+			}
+			return nil
+		}})
 	}
-	return nil
+	_, err := operation.Run(ctx, steps...)
+	return err
 }
 
 // replacesWordPress reports whether a job replaces WordPress's files. That is the only work that an application does
@@ -227,13 +235,13 @@ func (o order) carryOut(ctx context.Context, c *shell.Call, files map[string]str
 	return s.runSiteTask(ctx, o)
 }
 
-// runSiteTask carries out an order for a site in a job's process. It holds the machine's job lock meanwhile.
+// runSiteTask carries out an order for a site in a job's process.
 func (s *session) runSiteTask(ctx context.Context, o order) error {
-	jobLock, err := inspect.JobLock.Hold(ctx, inspect.AnswersDir)
+	ctx, end, err := s.JoinOperation(ctx, o.Operation)
 	if err != nil {
 		return err
 	}
-	defer jobLock.Close()
+	defer end()
 	for name, value := range o.Proxy {
 		if slices.Contains(proxyVariables, name) && strings.TrimSpace(value) != "" {
 			os.Setenv(name, value)

@@ -20,7 +20,7 @@ const undoTimeout = 5 * time.Minute
 
 // runWork runs w.Before, commit (which may be nil) and w.After. Meanwhile, inspections report the machine as busy.
 func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
-	busy, err := inspect.StepLock.Hold(ctx, inspect.AnswersDir)
+	busy, err := inspect.HoldStepLock(ctx, inspect.AnswersDir)
 	if err != nil {
 		return source.WithExitCode(err)
 	}

@@ -142,7 +142,12 @@ func (s *session) importValues(ctx context.Context, t *template.Template) error 
 }
 
 // importAllValues calls importValues for each loaded site for which this machine was prepared.
-func (s *session) importAllValues(ctx context.Context) (err error) {
+func (s *session) importAllValues(ctx context.Context) error {
+	ctx, end, err := s.BeginOperation(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
 	for _, key := range inspect.LocalSites() {
 		site, _ := catalog.SiteOf(key)
 		t, known := builtin.Find(site.Template)
@@ -150,14 +155,12 @@ func (s *session) importAllValues(ctx context.Context) (err error) {
 			continue
 		}
 		t = t.Named(form.Answers{template.NameVariable: site.Name}, template.Cluster{})
-		turn, waitErr := s.awaitTurn(ctx, inspect.Questions{Template: key})
-		if waitErr != nil {
-			return waitErr
+		if err := s.inspectCluster(ctx, inspect.Questions{Template: key}); err != nil {
+			return err
 		}
 		if t.Loaded(s.Cluster) {
 			err = errors.Join(err, s.importValues(ctx, t))
 		}
-		turn.Close()
 	}
 	return err
 }

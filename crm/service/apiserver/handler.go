@@ -154,6 +154,8 @@ func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 		return nil, err
 	case onlyReads && s.Reads("configuration", "nodes"):
 		return s, nil
+	case endpoint == "operation" && !s.ReadOnly() && s.Reads("configuration", "nodes"): // it only takes turns with others
+		return s, nil
 	case !inCluster && s.Reads("configuration", "nodes") && s.Reads("status"):
 		return s, nil
 	}

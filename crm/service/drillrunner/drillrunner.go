@@ -20,6 +20,7 @@ import (
 	"systole/crm/control/drill"
 	"systole/crm/planning/status"
 	"systole/crm/service/apiserver"
+	"systole/crm/service/operation"
 	"systole/crm/service/proposal"
 	"systole/crm/service/standby"
 )
@@ -35,6 +36,8 @@ type Conductor struct {
 	// CatchUp waits until CIB has every committed change.
 	CatchUp func(context.Context)
 	Backend apiserver.Backend
+	// Claim takes and renews the drill's turn among the operations.
+	Claim func(context.Context, operation.Claim) (operation.Grant, error)
 	// RecordEvent writes an event into the history.
 	RecordEvent func(context.Context, command.Told)
 	// Check has all nodes check whether they could take over the services for which they are the standby.
@@ -65,7 +68,7 @@ func (c *Conductor) Run(ctx context.Context) {
 		changed := c.Changed()
 		before := c.CIB()
 		if !c.abandoned(before) {
-			if drill.Last(before.Root()).State != drill.InProgress { // a drill can be abandoned without a commit
+			if operation.Running(before.Root()) == nil { // a drill can be abandoned without a commit
 				wake.On(ctx, changed)
 			}
 			continue
@@ -89,7 +92,7 @@ func (c *Conductor) abandoned(doc *cib.CIB) bool {
 	last := drill.Last(doc.Root())
 	switch {
 	case last.State != drill.InProgress:
-		return drill.Constrains(doc.Root())
+		return drill.Constrains(doc.Root()) && operation.Running(doc.Root()) == nil // a move that is being undone has pins too
 	case last.Node == c.Node:
 		return !c.conducting.Load()
 	}

@@ -14,6 +14,7 @@ import (
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/planning/status"
+	"systole/crm/service/operation"
 )
 
 // run is the state of one drill. It records the drill's start in the CIB, runs the steps of the plan, and records the outcome.
@@ -44,6 +45,18 @@ func (c *Conductor) conduct(ctx context.Context, request Request, report func(Pr
 		return refusal("another drill is running on %s", c.Node)
 	}
 	defer c.conducting.Store(false)
+	if err := refuseSecond(c.CIB().Root()); err != nil {
+		return err
+	}
+	began, waitedFor := time.Now(), ""
+	ctx, end, err := operation.Begin(ctx, operation.Request{
+		Title: "crm cluster drill", Claim: c.Claim, Waiting: func(other operation.Record) { waitedFor = other.String() },
+	})
+	if err != nil {
+		return err
+	}
+	defer end()
+	waited := time.Since(began)
 	plan, err := c.checkedPlan(ctx, request)
 	if err != nil {
 		return err
@@ -56,7 +69,12 @@ func (c *Conductor) conduct(ctx context.Context, request Request, report func(Pr
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
-	report(r.runSteps(ctx))
+	if waitedFor != "" {
+		report(Progress{Step: "Wait for " + waitedFor, Took: waited})
+	}
+	outcome := r.runSteps(ctx)
+	end() // before the command exits, so that the next one finds no record
+	report(outcome)
 	return nil
 }
 
@@ -121,6 +139,7 @@ func (r *run) runSteps(request context.Context) Progress {
 }
 
 func (r *run) runAndReport(ctx context.Context, step drill.Step) error {
+	operation.Announce(ctx, step.Title)
 	began := time.Now()
 	detail, err := r.runStep(ctx, step)
 	p := Progress{Step: step.Title, Took: time.Since(began), Detail: detail}

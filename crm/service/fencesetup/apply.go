@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"systole/crm/consensus/wake"
+	"systole/crm/service/operation"
 	"systole/crm/service/secret"
+	"systole/crm/view/lists"
 )
 
 // This file executes the plan of a fencing setup: it prepares the machines, tests the devices, sets DRBD's policy, stores the
@@ -17,56 +19,54 @@ import (
 // ErrUncertain is the error of a commit that may have taken place.
 var ErrUncertain = errors.New("it is not known whether fencing is on; run the command again")
 
-type applyRun struct {
-	*Plan
-	undos []undo
-}
-
-type undo struct {
-	what string
-	run  func(context.Context) error
-}
-
 // Apply carries the plan out. commit changes the configuration, and is the last change.
 func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) error {
-	a := &applyRun{Plan: p}
-	for _, stage := range []func(context.Context) error{a.prepare, p.test, a.setPolicies, a.storePasswords, commit} {
-		err := stage(ctx)
+	steps := p.operationSteps(p.preparations)
+	if p.ready != nil {
+		steps = append(steps, operation.Step{Name: "wait for the machines", Do: p.ready})
+	}
+	steps = append(steps, operation.Step{Name: "test the devices", Do: p.test})
+	steps = slices.Concat(steps, p.operationSteps(p.policies), p.passwordSteps())
+	steps = append(steps, operation.Step{Name: "turn fencing on", Do: func(ctx context.Context) error {
+		err := commit(ctx)
 		if errors.Is(err, ErrUncertain) {
-			return err // nothing is undone, because fencing may now depend on the steps
+			return operation.Final(err) // fencing may now depend on the steps
 		}
-		if err != nil {
-			return fmt.Errorf("%w\n%s", err, a.undoAll(context.WithoutCancel(ctx)))
-		}
-	}
-	if p.committed != nil {
-		return p.committed(ctx)
-	}
-	return nil
-}
-
-func (a *applyRun) prepare(ctx context.Context) error {
-	if err := a.runSteps(ctx, a.preparations); err != nil || a.ready == nil {
+		return err
+	}})
+	if err := runOrUndo(ctx, steps); err != nil || p.committed == nil {
 		return err
 	}
-	return a.ready(ctx)
+	return p.committed(ctx)
 }
 
-func (a *applyRun) setPolicies(ctx context.Context) error { return a.runSteps(ctx, a.policies) }
+// runOrUndo runs steps. Its error also describes the state that a failure has left.
+func runOrUndo(ctx context.Context, steps []operation.Step) error {
+	switch undoing, err := operation.Run(ctx, steps...); {
+	case err == nil, errors.Is(err, ErrUncertain):
+		return err
+	case undoing.Errors != nil:
+		return fmt.Errorf("%w\n%v\nthe configuration is unchanged; fix these errors, and run the command again", err, errors.Join(undoing.Errors...))
+	case undoing.Tried > 0:
+		return fmt.Errorf("%w\nall steps were undone, so nothing was changed", err)
+	default:
+		return fmt.Errorf("%w\nnothing was changed", err)
+	}
+}
 
-// runSteps runs the steps, and records how to undo each. Ctrl-C does not cancel a running step, which could then race with its undo.
-func (a *applyRun) runSteps(ctx context.Context, steps []Step) error {
+// operationSteps prepares some steps for running. Ctrl-C ends the run after a step, because within one it could race with the undo.
+func (p *Plan) operationSteps(steps []Step) (all []operation.Step) {
 	for _, s := range steps {
-		if ctx.Err() != nil {
+		do := func(ctx context.Context) error {
+			if err := p.runStep(context.WithoutCancel(ctx), s); err != nil {
+				return fmt.Errorf("could not %s: %w", s.What, err)
+			}
+			p.Person.Print("Done: " + s.String() + ".")
 			return context.Cause(ctx)
 		}
-		a.undos = append(a.undos, undo{s.String(), func(ctx context.Context) error { return a.runStep(ctx, s.reversed()) }})
-		if err := a.runStep(context.WithoutCancel(ctx), s); err != nil {
-			return fmt.Errorf("could not %s: %w", s.What, err)
-		}
-		a.Person.Print("Done: " + s.String() + ".")
+		all = append(all, operation.Step{Name: s.String(), Do: do, Undo: func(ctx context.Context) error { return p.runStep(ctx, s.reversed()) }})
 	}
-	return nil
+	return all
 }
 
 func (s Step) reversed() Step {
@@ -77,31 +77,31 @@ func (s Step) reversed() Step {
 	return back
 }
 
-func (a *applyRun) runStep(ctx context.Context, s Step) error {
+func (p *Plan) runStep(ctx context.Context, s Step) error {
 	for _, f := range s.Files {
-		if err := a.Machines.Write(ctx, s.Node, f); err != nil {
+		if err := p.Machines.Write(ctx, s.Node, f); err != nil {
 			return err
 		}
 	}
 	if s.Do.Name != "" {
-		if _, err := a.Machines.Run(ctx, s.Node, s.Do); err != nil {
+		if _, err := p.Machines.Run(ctx, s.Node, s.Do); err != nil {
 			return err
 		}
 	}
 	if s.Reloads {
-		return a.reload(ctx, s.Node)
+		return p.reload(ctx, s.Node)
 	}
 	return nil
 }
 
 // reload reloads a node's daemon. The old daemon cannot report the result, so reload polls until the new one does.
-func (a *applyRun) reload(ctx context.Context, node string) error {
-	if _, err := a.Machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
+func (p *Plan) reload(ctx context.Context, node string) error {
+	if _, err := p.Machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
 		return err
 	}
 	result := ""
 	err := eventually(ctx, func() (err error) {
-		result, err = a.Machines.Run(ctx, node, Script{Name: "reload-result"})
+		result, err = p.Machines.Run(ctx, node, Script{Name: "reload-result"})
 		return err
 	})
 	if err == nil && result != "success" {
@@ -122,39 +122,20 @@ func eventually(ctx context.Context, try func() error) (err error) {
 	return err
 }
 
-func (a *applyRun) storePasswords(ctx context.Context) error {
-	for _, d := range a.Devices {
-		if !d.hasNewPassword() {
-			continue
-		}
-		a.undos = append(a.undos, undo{"store the password of " + d.ID, func(ctx context.Context) error {
-			_, err := a.Secrets.Set(ctx, secret.Change{Key: d.passwordKey(), Value: d.stored, Delete: len(d.stored) == 0})
-			return err
-		}})
-		result, err := a.Secrets.Set(context.WithoutCancel(ctx), secret.Change{Key: d.passwordKey(), Value: d.password})
-		if err != nil {
+func (p *Plan) passwordSteps() (all []operation.Step) {
+	for _, d := range lists.Filter(p.Devices, Device.hasNewPassword) {
+		store := func(ctx context.Context) error {
+			result, err := p.Secrets.Set(context.WithoutCancel(ctx), secret.Change{Key: d.passwordKey(), Value: d.password})
+			if err == nil && len(result.Late) > 0 {
+				return fmt.Errorf("%s did not receive the password; crm cluster status shows whether it is online", result.Late[0])
+			}
 			return err
 		}
-		if len(result.Late) > 0 {
-			return fmt.Errorf("%s did not receive the password; crm cluster status shows whether it is online", result.Late[0])
+		restore := func(ctx context.Context) error {
+			_, err := p.Secrets.Set(ctx, secret.Change{Key: d.passwordKey(), Value: d.stored, Delete: len(d.stored) == 0})
+			return err
 		}
+		all = append(all, operation.Step{Name: "store the password of " + d.ID, Do: store, Undo: restore})
 	}
-	return nil
-}
-
-// undoAll undoes the recorded steps, last first, and returns a message that describes the resulting state.
-func (a *applyRun) undoAll(ctx context.Context) string {
-	failures := ""
-	for _, u := range slices.Backward(a.undos) {
-		if err := u.run(ctx); err != nil {
-			failures += fmt.Sprintf("could not undo %q: %v\n", u.what, err)
-		}
-	}
-	switch {
-	case failures != "":
-		return failures + "the configuration is unchanged; fix these errors, and run the command again"
-	case a.undos != nil:
-		return "all steps were undone, so nothing was changed"
-	}
-	return "nothing was changed"
+	return all
 }

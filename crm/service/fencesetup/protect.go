@@ -53,9 +53,9 @@ func Protect(
 		})
 		protected = append(protected, s.node)
 	}
-	run := &applyRun{Plan: &Plan{Request: Request{Machines: machines, Person: nobody{}}}}
-	if err := run.runSteps(ctx, steps); err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, run.undoAll(context.WithoutCancel(ctx)))
+	plan := &Plan{Request: Request{Machines: machines, Person: nobody{}}}
+	if err := runOrUndo(ctx, plan.operationSteps(steps)); err != nil {
+		return nil, err
 	}
 	return protected, nil
 }

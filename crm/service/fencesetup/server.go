@@ -33,7 +33,6 @@ type Server struct {
 	Peers *http.Client
 	Log   *slog.Logger
 
-	lock lock
 	// mirrorFiles is the set of DRBD resource files that drbdadm has ever named. It is kept because drbdadm no longer names a
 	// file that an edit has broken, and undoing that edit must still be allowed.
 	mirrorFiles sync.Map
@@ -52,7 +51,14 @@ func (s *Server) Mount(peers *rpc.Mux) http.Handler {
 	admin.Handle("POST "+AdminPrefix+"read", relay(s, peers, "read", s.readAllowed))
 	admin.Handle("POST "+AdminPrefix+"write", relay(s, peers, "write", s.writeAllowed))
 	admin.Handle("POST "+AdminPrefix+"run", relay(s, peers, "run", run))
-	admin.Handle("POST "+AdminPrefix+"lock", relay(s, peers, "lock", s.lock.claim))
+	// The command of release 1.5.0 takes a lock on each node, and gives up if it gets no answer. Operations have replaced that.
+	grant := func(context.Context, struct {
+		Holder  string
+		Release bool
+	}) (bool, error) {
+		return true, nil
+	}
+	admin.Handle("POST "+AdminPrefix+"lock", relay(s, peers, "lock", grant))
 	return rpc.RootOnly("set up fencing", admin)
 }
 

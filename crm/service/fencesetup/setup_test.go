@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"systole/crm/api"
 	"systole/crm/config/cib"
@@ -250,18 +249,6 @@ func TestDaemonKeepsEditsAndSwitchesNothing(t *testing.T) {
 	if _, err := s.ask(t.Context(), Question{Action: "off"}); err == nil {
 		t.Error("off counts as a question")
 	}
-}
-
-func TestLockExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var l lock
-		first, _ := l.claim(t.Context(), lockRequest{Holder: "killed"})
-		early, _ := l.claim(t.Context(), lockRequest{Holder: "next"})
-		time.Sleep(lockTTL)
-		if late, _ := l.claim(t.Context(), lockRequest{Holder: "next"}); !first || early || !late {
-			t.Error(first, early, late)
-		}
-	})
 }
 
 func FuzzResourceFile(f *testing.F) {

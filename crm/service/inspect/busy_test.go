@@ -10,16 +10,16 @@ func TestStepsAndInspectionsExcludeEachOther(t *testing.T) {
 	dir := t.TempDir()
 	var steps io.Closer
 	var err error
-	if StepLock.whileShared(dir, func() { steps, err = StepLock.Hold(t.Context(), dir) }) || err != nil {
+	if whileShared(dir, func() { steps, err = HoldStepLock(t.Context(), dir) }) || err != nil {
 		t.Fatalf("the first steps began unnoticed: %v", err)
 	}
-	if StepLock.whileShared(dir, func() {}) {
+	if whileShared(dir, func() {}) {
 		t.Error("running steps went unnoticed")
 	}
 	steps.Close()
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
-	if !StepLock.whileShared(dir, func() { _, err = StepLock.Hold(impatient, dir) }) || err == nil {
+	if !whileShared(dir, func() { _, err = HoldStepLock(impatient, dir) }) || err == nil {
 		t.Error("steps did not wait for an inspection")
 	}
 }

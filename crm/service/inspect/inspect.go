@@ -66,9 +66,7 @@ type Machine struct {
 	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
 
 	// TakesJobs is always true. Only release 1.5.0 reads it, and starts no job on a machine that lacks it.
-	TakesJobs  bool `json:"takes_jobs,omitempty"`
-	HasJob     bool `json:"has_job,omitempty"`     // such a job is running
-	HasCommand bool `json:"has_command,omitempty"` // crm template runs here, and holds the [CommandLock]
+	TakesJobs bool `json:"takes_jobs,omitempty"`
 
 	Release  string       `json:"release"` // of Systole
 	Hostname string       `json:"hostname"`
@@ -159,11 +157,9 @@ type Local struct {
 
 // Inspect answers the questions for this machine.
 func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
-	// These come first: if both are free, the rest shows all that their last holders have done.
-	hasCommand, hasJob := CommandLock.IsHeld(AnswersDir), JobLock.IsHeld(AnswersDir)
-	undisturbed := StepLock.whileShared(AnswersDir, func() { m, err = l.collect(ctx, q) })
+	undisturbed := whileShared(AnswersDir, func() { m, err = l.collect(ctx, q) })
 	m.Busy = !undisturbed
-	m.TakesJobs, m.HasJob, m.HasCommand = true, hasJob, hasCommand
+	m.TakesJobs = true
 	return m, err
 }
 

@@ -41,6 +41,9 @@ func (v *View) summary() Section {
 	if v.Pair != "" {
 		add(ShowDC, "Pair: "+v.Pair)
 	}
+	if v.Operation != "" {
+		add(ShowDC, "Running: "+Folded(v.Operation))
+	}
 	if v.Farm != "" {
 		add(ShowCounts, v.Farm)
 	}

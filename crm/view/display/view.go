@@ -108,6 +108,8 @@ type View struct {
 	Farm string
 	// Drill is the outcome of the last failover drill, or "" if there has been none.
 	Drill string
+	// Operation is the planned work that is running, such as a move or a template, or "".
+	Operation string
 	// Version is the DC's version, for a CIB without dc-version.
 	Version string
 }

@@ -20,6 +20,7 @@ import (
 	"systole/crm/control/drill"
 	"systole/crm/control/pair"
 	"systole/crm/planning/status"
+	"systole/crm/service/operation"
 	"systole/crm/view/display"
 )
 
@@ -183,7 +184,7 @@ func Fetch(ctx context.Context, src *source.Source, o display.Options) (*display
 	now := time.Now()
 	v := &display.View{Status: status.Unpack(c.Root(), now), Options: o, Updated: now}
 	v.Options.Location = time.Local
-	v.Drill = drill.Last(c.Root()).String()
+	v.Drill, v.Operation = drill.Last(c.Root()).String(), operation.Describe(c.Root())
 	if !src.Live() {
 		return v, nil // a file has no daemon and no fencing history
 	}

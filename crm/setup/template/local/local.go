@@ -16,6 +16,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/admin/source"
+	"systole/crm/service/operation"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
 	"systole/crm/setup/template/datastep/livecluster"
@@ -37,7 +38,7 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 		return write(step.File, 0o644)
 	}
 	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
-	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
+	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin", operation.Variable+"="+operation.ID(ctx))
 	sh.Cancel = func() error { return sh.Process.Signal(syscall.SIGTERM) } // so that it can clean up
 	if output, err := sh.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(output)))
