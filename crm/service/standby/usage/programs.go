@@ -52,20 +52,28 @@ type Use struct {
 
 // These are the packages and programs that run a server's code without being it.
 var (
-	shellPackage       = regexp.MustCompile(`^(bash|dash|coreutils|util-linux|systemd)$`)
-	interpreterPackage = regexp.MustCompile(
-		`^(perl(-base|-interpreter)?|nodejs|(python|ruby)[\d.]*(-minimal)?|php[\d.]*-cli|(openjdk|java)-.*)$`)
-	containerRuntime = regexp.MustCompile(
-		`^((docker|podman|containerd|lxc|qemu).*|ctr|nerdctl|conmon|runc|crun|systemd-nspawn|snap|flatpak)$`)
+	shellPackage = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(bash|dash|coreutils|util-linux|systemd)$`)
+	})
+	interpreterPackage = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(
+			`^(perl(-base|-interpreter)?|nodejs|(python|ruby)[\d.]*(-minimal)?|php[\d.]*-cli|(openjdk|java)-.*)$`)
+	})
+	containerRuntime = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(
+			`^((docker|podman|containerd|lxc|qemu).*|ctr|nerdctl|conmon|runc|crun|systemd-nspawn|snap|flatpak)$`)
+	})
 )
 
-func (p Program) isInterpreter() bool { return interpreterPackage.MatchString(p.Package) }
+func (p Program) isInterpreter() bool { return interpreterPackage().MatchString(p.Package) }
 
-func (p Program) runsContainers() bool { return containerRuntime.MatchString(filepath.Base(p.Target)) }
+func (p Program) runsContainers() bool {
+	return containerRuntime().MatchString(filepath.Base(p.Target))
+}
 
 // isOwnCode reports whether the program is part of the server, so that another version of it is another release.
 func (p Program) isOwnCode() bool {
-	return !p.IsDirectory && !p.isInterpreter() && !p.runsContainers() && !shellPackage.MatchString(p.Package)
+	return !p.IsDirectory && !p.isInterpreter() && !p.runsContainers() && !shellPackage().MatchString(p.Package)
 }
 
 func (p Program) isIdentified() bool { return p.IsDirectory || p.Package != "" || p.Checksum != "" }
