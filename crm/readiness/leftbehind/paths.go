@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"systole/crm/readiness"
 )
@@ -25,27 +24,25 @@ var (
 		"/usr/share", "/var", "/var/lib", "/var/lib/private", "/var/local", "/var/opt", "/var/spool",
 	}
 
-	scratchDir = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)/(logs?|te?mp|\.git|([^/]*[._-])?caches?|__pycache__)/`)
-	})
-	scratchFile = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)([/._-]log|\.(out|err|pid|lock|cache|tmp|swp))([.-][\d._-]+)?(\.(txt|old|gz|xz|zst))?$`)
-	})
+	scratchDir  = regexp.MustCompile(`(?i)/(logs?|te?mp|\.git|([^/]*[._-])?caches?|__pycache__)/`)
+	scratchFile = regexp.MustCompile(`(?i)([/._-]log|\.(out|err|pid|lock|cache|tmp|swp))([.-][\d._-]+)?(\.(txt|old|gz|xz|zst))?$`)
 	// oldCopyDir matches what crm template service has set aside, such as /var/lib/postgresql.before-pg/.
 	oldCopyDir = regexp.MustCompile(`[^/]\.(before|standby)-[\w-]+(\.~\d+~)?/`)
-	codeFile   = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`\.(conf|cfg|cnf|ini|ya?ml|toml|env|service|pem|crt|key|py|pl|pm|rb|sh|js|php|jar|so)$`)
-	})
+
+	codeExtensions = []string{
+		".conf", ".cfg", ".cnf", ".ini", ".yaml", ".yml", ".toml", ".env", ".service", ".pem", ".crt", ".key",
+		".py", ".pl", ".pm", ".rb", ".sh", ".js", ".php", ".jar", ".so",
+	}
 )
 
 // MayHoldData is false for a directory of logs, caches, old copies or the machine's own state.
 func MayHoldData(dir string) bool {
-	return !readiness.Within(dir, machineTrees...) && !scratchDir().MatchString(dir+"/") && !oldCopyDir.MatchString(dir+"/")
+	return !readiness.Within(dir, machineTrees...) && !scratchDir.MatchString(dir+"/") && !oldCopyDir.MatchString(dir+"/")
 }
 
 // MayBeData is [MayHoldData] for a file.
 func MayBeData(file string) bool {
-	return MayHoldData(path.Dir(file)) && !scratchFile().MatchString(file)
+	return MayHoldData(path.Dir(file)) && !scratchFile.MatchString(file)
 }
 
 // IsCommon reports whether a directory belongs to no single program.
@@ -57,7 +54,9 @@ func isInstalled(f File) bool {
 	return inSystem || isCode(f)
 }
 
-func isCode(f File) bool { return f.Mode&0o100 != 0 || codeFile().MatchString(f.Path) }
+func isCode(f File) bool {
+	return f.Mode&0o100 != 0 || slices.Contains(codeExtensions, path.Ext(f.Path))
+}
 
 // Contains reports whether one of the paths is dir or is below it.
 func Contains(dir string, paths []string) bool {
