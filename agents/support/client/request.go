@@ -23,7 +23,7 @@ import (
 const (
 	// answerTimeout is how long a request may take. Few visitors wait as long.
 	answerTimeout = 15 * time.Second
-	// TryWithin bounds a call of [Try].
+	// TryWithin bounds a call of [Try], unless the machine pauses.
 	TryWithin = answerTimeout + 2*time.Second
 )
 

@@ -104,8 +104,9 @@ func holdAll(pids []int, sockets map[string]netip.AddrPort) bool {
 
 // Sockets returns the [Listeners], plus the sockets of process 1 and of the kernel, which have no Program.
 func Sockets() []Listener {
-	all := tcpHolders.listeners(daemon.TCPSockets())
-	for _, addr := range daemon.TCPSockets() {
+	sockets := daemon.TCPSockets() // read once: one that is opened meanwhile would seem to have no program
+	all := tcpHolders.listeners(sockets)
+	for _, addr := range sockets {
 		if !slices.ContainsFunc(all, func(l Listener) bool { return l.Addr == addr }) {
 			all = append(all, Listener{Addr: addr})
 		}

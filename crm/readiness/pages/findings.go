@@ -114,6 +114,8 @@ func (w *Watch) judgeHolder(now time.Time, openStandby string) readiness.Finding
 		return w.reportChanged(f, changed)
 	case !portsAreOpen:
 		return f
+	case !w.provesService() && slices.ContainsFunc(w.pages, w.awaitsAnswer):
+		return f.With(readiness.Unanswered, "its server has not answered yet")
 	case !w.provesService():
 		f.PortIsOpen = true
 		return f.With(readiness.NotChecked, f.Detail+", but "+w.whyUnproven())
@@ -122,6 +124,11 @@ func (w *Watch) judgeHolder(now time.Time, openStandby string) readiness.Finding
 		return f.With(readiness.Noted, f.Detail+"; "+strings.Join(notes, "; "))
 	}
 	return f
+}
+
+// awaitsAnswer reports whether a page that has worked can be requested on the holder, and has no result there.
+func (w *Watch) awaitsAnswer(p *page) bool {
+	return p.hasWorked && w.accessTo(p, w.holder) == open && p.on[w.holder.Node].asked.IsZero()
 }
 
 func (w *Watch) reportFailing(now time.Time, f readiness.Finding, failing []*page) readiness.Finding {

@@ -389,3 +389,21 @@ func TestReloadEndsNoOutage(t *testing.T) {
 		t.Errorf("the first finding is %+v", f)
 	}
 }
+
+// A request that gets no result on a starved machine must not turn a server that was asked into one that is "not checked".
+func TestLostRequestIsNoResult(t *testing.T) {
+	w := newWorld("nginx", siteAt("shop", 80))
+	w.run(time.Minute)
+	w.set("a", "*", hangs)
+	w.runUntil(time.Minute, func() bool { return len(w.last.Questions) > 0 && w.last.Questions[0].Node == "a" })
+	lost := w.last.Questions[0]
+	w.inFlight = nil
+	w.step(Answer{Question: lost, Error: "context deadline exceeded"})
+	w.survey()
+	if got := w.findings[readiness.Reachable]; got.Verdict != readiness.Unanswered {
+		t.Errorf("while the page has no result, the finding is %s: %s", got.Verdict, got.Detail)
+	}
+	if w.runUntil(time.Minute, func() bool { return w.health() == "critical" || w.moves != nil }) >= time.Minute {
+		t.Errorf("the hanging page is not noticed: %s", w.health())
+	}
+}

@@ -127,6 +127,9 @@ func (e entry) isOutage() bool { return e.confirmed && e.fault.Severity == probl
 
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
 
+// mayBeSlow reports whether a check that has not finished may itself be the reason.
+func (e entry) mayBeSlow() bool { return e.wasSlow || e.running > 0 }
+
 // pace is how the last attempt of a check went. A round runs the checks in this order.
 type pace uint8
 

@@ -155,9 +155,9 @@ func (c *Checker) AdminHandler() http.Handler {
 	return obeyingDeadline(everywhere)
 }
 
-// checkNow runs all checks of this node. A check that is still running when ctx ends is reported with its previous result. But it
-// is reported as unanswered if it is much slower than usual, or if it probes an address: probes are slow only if packets are lost
-// or a server hangs.
+// checkNow runs all checks of this node. A slow check that has not finished when ctx ends counts with its previous result. But it
+// is unanswered if it is much slower than usual, or if it probes an address: probes are slow only if packets are lost or a server hangs.
+// So is a quick check that has not had its turn, as on a starved machine.
 func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.HasLease() {
 		return Report{}, errors.New("it has no contact with a DC")
@@ -179,6 +179,8 @@ func (c *Checker) checkNow(ctx context.Context, _ struct{}) (Report, error) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
 		} else if f.Verdict.Concludes() && c.results.get(idOf(f)).isMuchSlowerThanUsual() {
 			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")
+		} else if isGood && f.At.Before(began) && !c.results.get(idOf(f)).mayBeSlow() {
+			r.Findings[i] = f.With(readiness.Unanswered, "its check has not had its turn in time")
 		} else if isGood && f.At.Before(began) {
 			r.Old = append(r.Old, f)
 		}

@@ -274,6 +274,18 @@ func TestOldResultIsNamed(t *testing.T) {
 	})
 }
 
+func TestCheckWithoutItsTurnLeavesAGap(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.addSecondResource()
+		m.check()
+		time.Sleep(time.Minute) // the first routine round ends
+		m.webIsSlow.Store(true)
+		if gaps := Gaps([]Report{m.checkInTime()}); len(gaps) != 1 || gaps[0].Resource != "mail" {
+			t.Errorf("got the gaps %v, want that of mail, which waits behind web", gaps)
+		}
+	})
+}
+
 func TestStalledCheckLeavesAGap(t *testing.T) {
 	onStandby(t, nil, func(m *machine) {
 		m.check()

@@ -111,8 +111,12 @@ func (w *watcher) inBackground(produce func() pages.Event) {
 }
 
 func (w *watcher) send(resource string, q pages.Question) pages.Answer {
-	ctx, cancel := context.WithTimeout(w.ctx, tryTimeout)
-	defer cancel()
+	ctx := w.ctx // a request of this node ends by itself, but takes longer on a starved machine, because pauses do not count
+	if q.Sender != w.cfg.Node {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, tryTimeout)
+		defer cancel()
+	}
 	request := tryRequest{Resource: resource, Requests: []visit.Request{q.Request}, Own: q.ToOwnAddress}
 	switch got, err := tryRoute.Local(w.cfg.Node, w.try).Ask(ctx, w.cfg.Peers, q.Sender, request); {
 	case err != nil:
