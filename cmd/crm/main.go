@@ -49,7 +49,8 @@ func run(ctx context.Context, argv []string) int {
 	t := programs[name]
 	switch {
 	case name == "crm":
-		return t(operation.InProcess(ctx), stdio, args)
+		ctx, args = operation.InProcess(ctx, args)
+		return t(ctx, stdio, args)
 	case t != nil:
 		return t(ctx, stdio, args)
 	case name == console.Program: // systoled's child

@@ -159,7 +159,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Members: d.members, Peers: d.peerClient()})
 	reporter := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
-	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: d.pairNetwork(), Data: data}
+	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: d.pairNetwork(), Data: data,
+		IsChanging: func() bool { return d.operations.HasRecord() }}
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}

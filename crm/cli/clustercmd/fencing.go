@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"systole/crm/admin/change"
 	"systole/crm/api"
 	"systole/crm/api/exit"
-	"systole/crm/cli"
 	"systole/crm/cli/shell"
 	"systole/crm/config/effective"
 	"systole/crm/control/controller"
@@ -305,7 +303,5 @@ func (d fencingDialogue) Password(login string, stored bool) (cluster.Secret, er
 	if stored {
 		login += " (Enter keeps the stored one)"
 	}
-	fmt.Fprintf(d.IO.Err, "Password of %s: ", login)
-	defer fmt.Fprintln(d.IO.Err)
-	return cli.ReadPassword(d.ctx, d.IO.In.(*os.File))
+	return d.PromptPassword(d.ctx, "Password of "+login+": ")
 }

@@ -18,6 +18,9 @@ import (
 
 // interactive runs the read-eval loop on a terminal, with line editing, history and tab completion.
 func (sh *Shell) interactive(ctx context.Context) error {
+	if mode, err := liner.TerminalMode(); err == nil {
+		sh.plainTerminal = mode
+	}
 	line := liner.NewLiner()
 	defer line.Close()
 	sh.isInteractive, sh.prompter = true, line.Prompt

@@ -60,6 +60,17 @@ func (c *Call) Prompt(ctx context.Context) func(question string) (string, error)
 	}
 }
 
+// PromptPassword asks for a password, which is not echoed. The caller checks [Shell.OnTerminal] first.
+func (c *Call) PromptPassword(ctx context.Context, question string) (typed []byte, err error) {
+	err = operation.WhileAsking(ctx, func() error {
+		fmt.Fprint(c.IO.Err, question)
+		defer fmt.Fprintln(c.IO.Err)
+		typed, err = cli.ReadPassword(ctx, c.IO.In.(*os.File))
+		return err
+	})
+	return typed, err
+}
+
 // Declines asks in an interactive session, and reports whether the answer was not yes. Elsewhere it returns false.
 func (sh *Shell) Declines(question string) bool { return sh.isInteractive && !isYes(sh.ask(question)) }
 

@@ -9,7 +9,6 @@ import (
 
 	"systole/crm/api/exit"
 	"systole/crm/config/clitext"
-	"systole/crm/service/operation"
 )
 
 // This file dispatches a command line, and moves between levels, which work like directories (cd, up, ls).
@@ -42,14 +41,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	if err != nil {
 		return err
 	}
-	if sh.hasOneCommand && sh.Source.Live() && !sh.opts.dryRun && target.NeedsJob != nil && target.NeedsJob(c) {
-		if status, isStarted := operation.StartJob(ctx); isStarted && status != 0 {
-			return exit.With(status, ErrReported)
-		} else if isStarted {
-			return nil
-		}
-	}
-	if err := target.Run(ctx, c); err != nil {
+	if err := c.runMaybeAsJob(ctx, target, args); err != nil {
 		if target.inside("configure") && !sh.level.inside("configure") {
 			sh.edit = nil // a single "configure …" line has failed, so discard its partial change
 		}

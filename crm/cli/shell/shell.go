@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/peterh/liner"
 	"github.com/spf13/pflag"
 	"systole/conf/release"
 	"systole/crm/admin/source"
@@ -40,6 +41,8 @@ type Shell struct {
 	keepsOptions         bool         // the running script has the line [keepOptions]
 	// prompter asks the user in an interactive session, and is nil elsewhere.
 	prompter func(question string) (string, error)
+	// plainTerminal is the terminal's mode before an interactive session, and nil elsewhere.
+	plainTerminal liner.ModeApplier
 }
 
 // settings holds the global options of crm (see [globalFlags]). "crm options" changes force, wait and sorted for a session.

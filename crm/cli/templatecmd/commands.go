@@ -83,7 +83,8 @@ func templateCommand(t *template.Template) *shell.Command {
 	c.Run = func(ctx context.Context, c *shell.Call) error { return runTemplate(ctx, c, t) }
 	c.NeedsJob = func(c *shell.Call) bool {
 		task, err := chosenTask(c)
-		return err == nil && task != printSite
+		checks, _ := c.Flags.GetBool("check")
+		return err == nil && task != printSite && !checks
 	}
 	return c
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"systole/crm/api/exit"
+	"systole/crm/service/operation"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/lamp"
 )
@@ -76,7 +77,7 @@ func (s *session) prepare(ctx context.Context, site template.Site, o order) erro
 			return err
 		}
 	}
-	return s.runWork(ctx, template.Work{Before: steps}, nil)
+	return s.runWork(ctx, template.Work{Before: steps})
 }
 
 // load commits the configuration, and waits until the site has started. For a service that is already running
@@ -99,10 +100,10 @@ func (s *session) load(ctx context.Context, site template.Site, o order) error {
 	if err := o.checkConsent(work.Before); err != nil {
 		return err
 	}
-	err = s.runWork(ctx, work, func() error {
+	err = s.runWork(ctx, work, operation.Step{Name: "load the configuration", Do: func(ctx context.Context) error {
 		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun)
 		return s.commitSite(ctx, site, plan.Lost)
-	})
+	}})
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,7 @@ func (s *session) removeHere(ctx context.Context, o order) error {
 	}
 	r, err := o.Goal.Removal(s.Cluster, o.RemovalMode)
 	if err == nil {
-		err = s.runWork(ctx, r.Work, nil)
+		err = s.runWork(ctx, r.Work)
 	}
 	if err == nil {
 		s.IO.Printf("%s", r.Outcome)

@@ -97,7 +97,7 @@ var mirrorSecret = sync.OnceValue(func() *regexp.Regexp { return regexp.MustComp
 
 // addUpdate adds the steps, diffs and warnings of one machine's update.
 func (p *preview) addUpdate(node string, u localUpdate) {
-	first, last := u.app.describe()
+	first, last := u.app.first, u.app.last
 	for _, r := range u.revisions {
 		if r.Before != r.After {
 			diff := udiff.Unified(r.Path, r.Path, r.Before, r.After)

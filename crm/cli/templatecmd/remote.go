@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"syscall"
 
 	"systole/crm/admin/source"
-	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/control/catalog"
@@ -26,7 +24,7 @@ import (
 
 // This file runs the jobs of crm template, one for each machine that needs work. It has both ends:
 //
-//   - The command sends an [order] to a machine's daemon, and prints the [report]s that come back (runJobs).
+//   - The command sends an [order] to a machine's daemon, and prints the [report]s that come back (jobSteps).
 //   - That daemon starts the internal command "crm template work", which carries the order out (runOrder).
 //
 // The job of the command's own machine runs in the command's process. job.go has what a job does.
@@ -69,24 +67,17 @@ type report struct {
 
 var proxyVariables = []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"}
 
-// runJobs runs the jobs one after the other, and stops at the first that fails.
-func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []template.Job) error {
-	ctx = api.OutlastingReloads(ctx)
+// jobSteps returns a step for each job. None is undone: a job leaves its machine consistent, and the same command does the rest.
+func (s *session) jobSteps(goal template.Goal, jobs []template.Job) (steps []operation.Step) {
 	proxy := map[string]string{}
 	for _, name := range proxyVariables {
 		proxy[name] = s.IO.Getenv(name)
 	}
-	if slices.ContainsFunc(jobs, s.replacesWordPress) { // a lost ssh session must not leave that half done
-		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
-	}
-	var steps []operation.Step
 	for _, job := range jobs {
 		o := order{
-			Task: job.Task, Template: s.template.Name, Goal: goal, Operation: operation.ID(ctx), OnlyUpdates: job.OnlyUpdates,
+			Task: job.Task, Template: s.template.Name, Goal: goal, OnlyUpdates: job.OnlyUpdates,
 			Consents: job.Consents(), RemovalMode: s.removalMode(), Force: s.force, Proxy: proxy,
 		}
-		// Nothing is undone: each job leaves its machine consistent, and the same command does the rest.
 		steps = append(steps, operation.Step{Name: fmt.Sprint(job.Task, " on ", job.Node), Do: func(ctx context.Context) error {
 			if err := s.runJob(ctx, job.Node, o); err != nil {
 				return fmt.Errorf("on %s: %w", job.Node, err)
@@ -94,18 +85,7 @@ func (s *session) runJobs(ctx context.Context, goal template.Goal, jobs []templa
 			return nil
 		}})
 	}
-	_, err := operation.Run(ctx, steps...)
-	return err
-}
-
-// replacesWordPress reports whether a job replaces WordPress's files. That is the only work that an application does
-// before the template's steps.
-func (s *session) replacesWordPress(job template.Job) bool {
-	if job.Update == nil {
-		return false
-	}
-	conversion, _ := s.applicationOf(job.Update.Update, job.Node).describe()
-	return conversion != nil
+	return steps
 }
 
 // runJob runs one job, with its machine's name before each line that it prints.
@@ -133,6 +113,7 @@ func (s *session) fileReader(ctx context.Context, node string, paths []string) (
 
 // send has another machine carry out an order, prints its output, and returns its last report.
 func (s *session) send(ctx context.Context, node string, o order) (last report, _ error) {
+	o.Operation = operation.ID(ctx)
 	text, err := json.Marshal(o)
 	if err != nil {
 		return last, err
@@ -144,12 +125,12 @@ func (s *session) send(ctx context.Context, node string, o order) (last report, 
 			fmt.Fprint(s.IO.Err, last.Err)
 		}
 	}})
-	const unfinished = "its work may be unfinished; run the command again"
+	const remedy = "its work may be unfinished; run the command again"
 	switch {
 	case err != nil:
-		return last, exit.Errorf(exit.Unavailable, "%s\n%s", source.Message(err), unfinished)
+		return last, exit.Errorf(exit.Unavailable, "%s\n%s", source.Message(err), remedy)
 	case !last.Ended:
-		return last, exit.Errorf(exit.Error, "the job was killed, so %s", unfinished)
+		return last, exit.Errorf(exit.Error, "the job was killed, so %s", remedy)
 	case last.Failure != "":
 		return last, exit.Errorf(last.Code, "%s", last.Failure)
 	}
@@ -209,7 +190,7 @@ func runOrder(ctx context.Context, c *shell.Call) error {
 	reporting.Err = &lineWriter{each: func(line []byte) { _ = reports.Encode(report{Err: string(line)}) }}
 	c.IO = &reporting
 	last := report{Ended: true, Files: map[string]string{}}
-	if err := o.carryOut(api.OutlastingReloads(ctx), c, last.Files); err != nil {
+	if err := o.carryOut(ctx, c, last.Files); err != nil {
 		last.Code, last.Failure = exit.Of(err), err.Error()
 	}
 	return reports.Encode(last)

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"systole/crm/admin/verify"
-	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli/clustercmd"
 	"systole/crm/service/inspect"
 	"systole/crm/service/lvs/directorstate"
+	"systole/crm/service/operation"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/form"
 	"systole/crm/setup/template/lamp"
@@ -53,7 +53,7 @@ func (s *session) apply(ctx context.Context, given form.Answers) error {
 	if err := s.rollOut(ctx, goal, rollout); err != nil {
 		return err
 	}
-	return s.conclude(api.OutlastingReloads(ctx), rollout)
+	return s.conclude(ctx, rollout)
 }
 
 // planRollout chooses the values, inspects the machines for them, and plans.
@@ -144,14 +144,20 @@ func (s *session) confirm(
 	if err := s.Confirm(ctx, question); err != nil || unattended {
 		return goal, rollout, err
 	}
-	current, err := s.replan(ctx, goal) // the prompt may have waited for hours
+	current, err := s.checkPlan(ctx, goal, rollout)
+	return goal, current, err
+}
+
+// checkPlan plans again after a prompt, which may have waited for hours while other operations ran. It fails if the jobs have changed.
+func (s *session) checkPlan(ctx context.Context, goal template.Goal, rollout template.Rollout) (template.Rollout, error) {
+	current, err := s.replan(ctx, goal)
 	if err == nil && !slices.EqualFunc(current.Jobs, rollout.Jobs, template.Job.Equal) {
 		err = errStateChanged
 	}
 	if err != nil {
-		return goal, rollout, fmt.Errorf("%w\nnothing was changed", err)
+		return rollout, fmt.Errorf("%w\nnothing was changed", err)
 	}
-	return goal, current, nil
+	return current, nil
 }
 
 var errStateChanged = exit.Errorf(exit.Old,
@@ -164,24 +170,26 @@ func (s *session) rollOut(ctx context.Context, goal template.Goal, rollout templ
 			return err
 		}
 	}
-	if err := s.setSecrets(ctx, rollout.Site, s.newSecrets(rollout)); err != nil {
-		return err
-	}
-	var err error
-	switch {
-	case rollout.Rebuilds:
-		err = s.beginRebuild(ctx, rollout.Site)
-	case rollout.Loaded: // the leader stores changed values together with the resources
-		err = s.importValues(ctx, s.template)
-	default:
-		// The values are stored before the jobs run. After an interruption, the next run could not detect them all
-		// again: a disk that has been formatted is no longer found.
-		err = s.storeValues(ctx, rollout.Site, rollout.Lost)
+	asked := len(s.asked)
+	err := s.setSecrets(ctx, rollout.Site, s.newSecrets(rollout))
+	if err == nil && len(s.asked) > asked {
+		_, err = s.checkPlan(ctx, goal, rollout)
 	}
 	if err != nil {
 		return err
 	}
-	return s.runJobs(ctx, goal, rollout.Jobs)
+	store := operation.Step{Name: "store the values", Do: func(ctx context.Context) error {
+		switch {
+		case rollout.Rebuilds:
+			return s.beginRebuild(ctx, rollout.Site)
+		case rollout.Loaded: // the leader stores changed values together with the resources
+			return s.importValues(ctx, s.template)
+		}
+		// The values are stored before the jobs run. After an interruption, the next run could not detect them all
+		// again: a disk that has been formatted is no longer found.
+		return s.storeValues(ctx, rollout.Site, rollout.Lost)
+	}}
+	return runSteps(ctx, slices.Insert(s.jobSteps(goal, rollout.Jobs), 0, store)...)
 }
 
 // newSecrets returns the secrets that must exist before the jobs, as "RESOURCE PARAMETER". A resource that the site
@@ -299,10 +307,8 @@ func (s *session) remove(ctx context.Context, given form.Answers) error {
 	if err != nil || !slices.EqualFunc(current.Jobs, rollout.Jobs, template.Job.Equal) {
 		return fmt.Errorf("%w\nnothing was changed", errStateChanged)
 	}
-	if err := s.runJobs(ctx, goal, rollout.Jobs); err != nil {
-		return err
-	}
-	if err := s.forgetValues(ctx); err != nil {
+	forget := operation.Step{Name: "forget the values", Do: s.forgetValues}
+	if err := runSteps(ctx, append(s.jobSteps(goal, rollout.Jobs), forget)...); err != nil {
 		return err
 	}
 	s.IO.Printf("The %s is removed from the cluster. No data was erased.\n", s.template.Noun)

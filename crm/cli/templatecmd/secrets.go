@@ -2,8 +2,6 @@ package templatecmd
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +9,6 @@ import (
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/api/exit"
-	"systole/crm/cli"
 	"systole/crm/cli/clustercmd"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
@@ -61,9 +58,8 @@ func (s *session) askPassword(ctx context.Context, device string) (typed []byte,
 		return nil, exit.Errorf(exit.NoInput, "cannot prompt for a password without a terminal; set the password first: crm resource secret set %s password -C", device)
 	}
 	for len(typed) == 0 && err == nil {
-		fmt.Fprintf(s.IO.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
-		typed, err = cli.ReadPassword(ctx, s.IO.In.(*os.File))
-		fmt.Fprintln(s.IO.Err)
+		s.asked = append(s.asked, device)
+		typed, err = s.PromptPassword(ctx, "BMC password for "+strings.TrimPrefix(device, "fence-")+": ")
 	}
 	return typed, err
 }

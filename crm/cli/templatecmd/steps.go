@@ -7,41 +7,39 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/admin/source"
 	"systole/crm/api/exit"
 	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
-	"systole/crm/service/inspect"
+	"systole/crm/service/operation"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/local"
+	"systole/crm/view/lists"
 )
 
 const undoTimeout = 5 * time.Minute
 
-// runWork runs w.Before, commit (which may be nil) and w.After. Meanwhile, inspections report the machine as busy.
-func (s *session) runWork(ctx context.Context, w template.Work, commit func() error) error {
-	busy, err := inspect.HoldStepLock(ctx, inspect.AnswersDir)
-	if err != nil {
-		return source.WithExitCode(err)
+// runWork runs w.Before, the steps that commit to the CIB, and w.After. Once the commit has succeeded, nothing is undone.
+func (s *session) runWork(ctx context.Context, w template.Work, commit ...operation.Step) error {
+	steps := append(s.stepsOf(w.Before...), commit...)
+	if len(steps) > 0 && w.Undo != nil { // one undo takes all of them back
+		steps[0].Undo = func(ctx context.Context) error { return s.undo(ctx, w.Undo) }
 	}
-	defer busy.Close()
-	err = s.runSteps(ctx, w.Before)
-	if err == nil && commit != nil {
-		err = commit()
+	if err := runSteps(ctx, steps...); err != nil {
+		return err
 	}
-	if err != nil {
-		return errors.Join(err, s.undo(ctx, w.Undo))
-	}
-	return s.runSteps(ctx, w.After)
+	return runSteps(ctx, s.stepsOf(w.After...)...)
+}
+
+// runSteps runs steps, and adds the errors of any undo to that of the step that has failed.
+func runSteps(ctx context.Context, steps ...operation.Step) error {
+	undoing, err := operation.Run(ctx, steps...)
+	return errors.Join(err, errors.Join(undoing.Errors...))
 }
 
 // undo runs the undo steps after a failure, even after an interrupt. A commit that reported an error may still have taken
 // effect, and must then not be undone. So the steps run only if the CIB shows that the site has the same resources as before.
 func (s *session) undo(ctx context.Context, steps []template.Step) error {
-	if steps == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	ctx, cancel := context.WithTimeout(ctx, undoTimeout)
 	defer cancel()
 	doc, err := s.Source.Read(ctx)
 	if err != nil {
@@ -57,18 +55,23 @@ func (s *session) undo(ctx context.Context, steps []template.Step) error {
 	if !sameResources || hasEndedRebuild {
 		return nil
 	}
-	return s.runSteps(ctx, steps)
+	return runSteps(ctx, s.stepsOf(steps...)...)
 }
 
-func (s *session) runSteps(ctx context.Context, steps []template.Step) error {
-	for _, step := range steps {
-		switch err := local.CarryOut(ctx, s.Source, step); {
-		case err != nil && ctx.Err() != nil:
-			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again", step.What)
-		case err != nil:
-			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again", step.What, err)
-		}
-		s.IO.Printf("Done: %s.\n", step.What)
+// stepsOf makes the steps of a plan for this machine runnable.
+func (s *session) stepsOf(planned ...template.Step) []operation.Step {
+	return lists.Map(planned, func(step template.Step) operation.Step {
+		return operation.Step{Name: step.What, Do: func(ctx context.Context) error { return s.carryOut(ctx, step) }}
+	})
+}
+
+func (s *session) carryOut(ctx context.Context, step template.Step) error {
+	switch err := local.CarryOut(ctx, s.Source, step); {
+	case err != nil && ctx.Err() != nil:
+		return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again", step.What)
+	case err != nil:
+		return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again", step.What, err)
 	}
+	s.IO.Printf("Done: %s.\n", step.What)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"systole/crm/config/effective"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
+	"systole/crm/service/operation"
 	"systole/crm/setup/site"
 	"systole/crm/setup/template"
 	"systole/crm/setup/template/datastep"
@@ -58,41 +59,37 @@ func (s *session) fetchCore(ctx context.Context, archive string) (site.Core, err
 	return site.FetchCore(ctx, archive, lamp.Staging)
 }
 
-// webApplication implements [application] for lamp-pair.
-type webApplication struct {
-	s      *session
-	change lamp.Change
+// applicationOf returns what an update does to the application of a machine.
+func (s *session) applicationOf(update template.Update, node string) (a application) {
+	u, isWebSite := lamp.ChangeOf(update, s.On(node))
+	if !isWebSite {
+		return a
+	}
+	a.check = u.CheckRoot
+	if conversion, converts := u.Conversion(); converts {
+		a.first = []string{conversion.String()}
+		a.beforeFiles = []operation.Step{{Name: "replace WordPress's files", Do: func(ctx context.Context) error {
+			return s.convert(ctx, u, conversion.Archive)
+		}}}
+	}
+	if !u.Active {
+		return a
+	}
+	files := site.Site{Setup: u.Setup(), Dir: site.Dir}
+	if u.Renames() { // PHP reads wp-config.php when the servers are reloaded afterwards
+		a.afterFiles = []operation.Step{{Name: "rename the site", Do: func(context.Context) error { return files.SetAddress(u.URL()) }}}
+	}
+	if u.Setup().OwnApp {
+		a.last = []string{"close the files that hold the database password to this machine's other users"}
+		a.beforeCommit = []operation.Step{{Name: a.last[0], Do: func(ctx context.Context) error { return unfinished(files.HidePasswords(ctx)) }}}
+	}
+	a.last = append(a.last, "back up the site every day in "+sitebackup.DefaultDirectory+", unless crm site schedule has been told otherwise")
+	a.afterCommit = []operation.Step{{Name: "schedule the backup", Do: func(ctx context.Context) error { return unfinished(s.finishSite(ctx, u)) }}}
+	return a
 }
 
-func (s *session) applicationOf(update template.Update, node string) application {
-	if u, isWebSite := lamp.ChangeOf(update, s.On(node)); isWebSite {
-		return webApplication{s, u}
-	}
-	return noApplication{}
-}
-
-func (a webApplication) check(all []template.Revision) error { return a.change.CheckRoot(all) }
-
-func (a webApplication) describe() (first, last []string) {
-	if conversion, converts := a.change.Conversion(); converts {
-		first = []string{conversion.String()}
-	}
-	if a.change.Active && a.change.Setup().OwnApp {
-		last = []string{"close the files that hold the database password to this machine's other users"}
-	}
-	if a.change.Active {
-		last = append(last, "back up the site every day in "+sitebackup.DefaultDirectory+", unless crm site schedule has been told otherwise")
-	}
-	return first, last
-}
-
-// beforeFiles converts the site to other WordPress files, if the update asks for that. The site keeps running.
-func (a webApplication) beforeFiles(ctx context.Context) error {
-	s, u := a.s, a.change
-	conversion, converts := u.Conversion()
-	if !converts {
-		return nil
-	}
+// convert gives the site other WordPress files. The site keeps running.
+func (s *session) convert(ctx context.Context, u lamp.Change, archive string) error {
 	running, err := sitecmd.Open(ctx, s.Call)
 	if err != nil {
 		return err
@@ -112,8 +109,8 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 		c.Package, c.Settings, err = s.packagedSite(ctx)
 		c.Core = c.Package
 	}
-	if err == nil && conversion.Archive != "" {
-		c.Core, err = s.fetchCore(ctx, conversion.Archive)
+	if err == nil && archive != "" {
+		c.Core, err = s.fetchCore(ctx, archive)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
@@ -121,38 +118,21 @@ func (a webApplication) beforeFiles(ctx context.Context) error {
 	return running.Convert(ctx, c)
 }
 
-func (a webApplication) files() site.Site { return site.Site{Setup: a.change.Setup(), Dir: site.Dir} }
-
-// afterFiles writes a new host name to wp-config.php. PHP reads it when the servers are reloaded afterwards.
-func (a webApplication) afterFiles() error {
-	if !a.change.Active || !a.change.Renames() {
-		return nil
-	}
-	return a.files().SetAddress(a.change.URL())
-}
-
-func (a webApplication) beforeCommit(ctx context.Context) error {
-	if !a.change.Setup().OwnApp {
-		return nil
-	}
-	return a.files().HidePasswords(ctx)
-}
-
-// afterCommit schedules the backup, and makes two checks that need the running site. Those only warn, because the site served before.
-func (a webApplication) afterCommit(ctx context.Context) error {
-	if err := sitecmd.ScheduleByDefault(ctx, a.s.Call); err != nil {
+// finishSite schedules the backup, and makes two checks that need the running site. Those only warn, because the site served before.
+func (s *session) finishSite(ctx context.Context, u lamp.Change) error {
+	if err := sitecmd.ScheduleByDefault(ctx, s.Call); err != nil {
 		return err
 	}
-	if err := a.s.Idle(ctx); err != nil {
+	if err := s.Idle(ctx); err != nil {
 		return err
 	}
-	running, err := sitecmd.Open(ctx, a.s.Call)
+	running, err := sitecmd.Open(ctx, s.Call)
 	if err == nil {
-		running.Setup = a.change.Setup() // the new answers are not saved yet
+		running.Setup = u.Setup() // the new answers are not saved yet
 		err = errors.Join(running.NarrowGrant(ctx), proveStorage(ctx, running))
 	}
 	if err != nil {
-		a.s.Warn("%s", err)
+		s.Warn("%s", err)
 	}
 	return nil
 }

@@ -21,12 +21,12 @@ var ErrUncertain = errors.New("it is not known whether fencing is on; run the co
 
 // Apply carries the plan out. commit changes the configuration, and is the last change.
 func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) error {
-	steps := p.operationSteps(p.preparations)
+	steps := runnable(p.preparations, p.Machines, p.Person.Print)
 	if p.ready != nil {
 		steps = append(steps, operation.Step{Name: "wait for the machines", Do: p.ready})
 	}
 	steps = append(steps, operation.Step{Name: "test the devices", Do: p.test})
-	steps = slices.Concat(steps, p.operationSteps(p.policies), p.passwordSteps())
+	steps = slices.Concat(steps, runnable(p.policies, p.Machines, p.Person.Print), p.passwordSteps())
 	steps = append(steps, operation.Step{Name: "turn fencing on", Do: func(ctx context.Context) error {
 		err := commit(ctx)
 		if errors.Is(err, ErrUncertain) {
@@ -37,7 +37,8 @@ func (p *Plan) Apply(ctx context.Context, commit func(context.Context) error) er
 	if err := runOrUndo(ctx, steps); err != nil || p.committed == nil {
 		return err
 	}
-	return p.committed(ctx)
+	_, err := operation.Run(ctx, operation.Step{Name: "test the fencing", Do: p.committed})
+	return err
 }
 
 // runOrUndo runs steps. Its error also describes the state that a failure has left.
@@ -54,17 +55,17 @@ func runOrUndo(ctx context.Context, steps []operation.Step) error {
 	}
 }
 
-// operationSteps prepares some steps for running. Ctrl-C ends the run after a step, because within one it could race with the undo.
-func (p *Plan) operationSteps(steps []Step) (all []operation.Step) {
+// runnable prepares some steps for running. Ctrl-C ends the run after a step, because within one it could race with the undo.
+func runnable(steps []Step, machines Machines, print func(line string)) (all []operation.Step) {
 	for _, s := range steps {
 		do := func(ctx context.Context) error {
-			if err := p.runStep(context.WithoutCancel(ctx), s); err != nil {
+			if err := s.run(context.WithoutCancel(ctx), machines); err != nil {
 				return fmt.Errorf("could not %s: %w", s.What, err)
 			}
-			p.Person.Print("Done: " + s.String() + ".")
+			print("Done: " + s.String() + ".")
 			return context.Cause(ctx)
 		}
-		all = append(all, operation.Step{Name: s.String(), Do: do, Undo: func(ctx context.Context) error { return p.runStep(ctx, s.reversed()) }})
+		all = append(all, operation.Step{Name: s.String(), Do: do, Undo: func(ctx context.Context) error { return s.reversed().run(ctx, machines) }})
 	}
 	return all
 }
@@ -77,31 +78,31 @@ func (s Step) reversed() Step {
 	return back
 }
 
-func (p *Plan) runStep(ctx context.Context, s Step) error {
+func (s Step) run(ctx context.Context, machines Machines) error {
 	for _, f := range s.Files {
-		if err := p.Machines.Write(ctx, s.Node, f); err != nil {
+		if err := machines.Write(ctx, s.Node, f); err != nil {
 			return err
 		}
 	}
 	if s.Do.Name != "" {
-		if _, err := p.Machines.Run(ctx, s.Node, s.Do); err != nil {
+		if _, err := machines.Run(ctx, s.Node, s.Do); err != nil {
 			return err
 		}
 	}
 	if s.Reloads {
-		return p.reload(ctx, s.Node)
+		return reload(ctx, machines, s.Node)
 	}
 	return nil
 }
 
 // reload reloads a node's daemon. The old daemon cannot report the result, so reload polls until the new one does.
-func (p *Plan) reload(ctx context.Context, node string) error {
-	if _, err := p.Machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
+func reload(ctx context.Context, machines Machines, node string) error {
+	if _, err := machines.Run(ctx, node, Script{Name: "reload"}); err != nil {
 		return err
 	}
 	result := ""
 	err := eventually(ctx, func() (err error) {
-		result, err = p.Machines.Run(ctx, node, Script{Name: "reload-result"})
+		result, err = machines.Run(ctx, node, Script{Name: "reload-result"})
 		return err
 	})
 	if err == nil && result != "success" {

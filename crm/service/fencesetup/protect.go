@@ -53,17 +53,11 @@ func Protect(
 		})
 		protected = append(protected, s.node)
 	}
-	plan := &Plan{Request: Request{Machines: machines, Person: nobody{}}}
-	if err := runOrUndo(ctx, plan.operationSteps(steps)); err != nil {
+	if err := runOrUndo(ctx, runnable(steps, machines, func(string) {})); err != nil {
 		return nil, err
 	}
 	return protected, nil
 }
-
-// nobody is a [Person] that discards all output. The embedded interface is nil, because Protect asks no questions.
-type nobody struct{ Person }
-
-func (nobody) Print(string) {}
 
 // readSides returns the sides of those nodes that have the DRBD resource name. conf is the path of drbd.conf.
 func readSides(

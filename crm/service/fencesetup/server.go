@@ -2,6 +2,7 @@ package fencesetup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -67,7 +68,11 @@ func relay[In, Out any](s *Server, peers *rpc.Mux, verb string, handle func(cont
 	route := rpc.Route[In, Out]{Path: rpc.Prefix + "fencing/" + verb}
 	route.Mount(peers, handle)
 	return rpc.Endpoint(api.MaxBody, func(ctx context.Context, r addressed[In]) (Out, error) {
-		return route.Local(s.Node, handle).Ask(ctx, s.Peers, r.Node, r.Request)
+		out, err := route.Local(s.Node, handle).Ask(ctx, s.Peers, r.Node, r.Request)
+		if _, isAnswer := errors.AsType[*api.Error](err); err != nil && !isAnswer && r.Node != s.Node {
+			err = &api.Error{Code: api.CodeTemporary, Message: err.Error()} // that daemon may be reloading, and each request can be repeated
+		}
+		return out, err
 	})
 }
 

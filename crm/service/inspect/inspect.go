@@ -63,7 +63,7 @@ type Questions struct {
 type Machine struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why the machine could not be inspected
-	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
+	Busy  bool   `json:"busy,omitempty"`  // an operation runs here; only release 1.5.0 cannot see that in the CIB
 
 	// TakesJobs is always true. Only release 1.5.0 reads it, and starts no job on a machine that lacks it.
 	TakesJobs bool `json:"takes_jobs,omitempty"`
@@ -153,12 +153,14 @@ type Local struct {
 	Watchdog bool
 	Wire     Wire
 	Data     *datasearch.Searcher
+	// IsChanging reports whether an operation runs on this machine. It may be nil.
+	IsChanging func() bool
 }
 
 // Inspect answers the questions for this machine.
 func (l Local) Inspect(ctx context.Context, q Questions) (m Machine, err error) {
-	undisturbed := whileShared(AnswersDir, func() { m, err = l.collect(ctx, q) })
-	m.Busy = !undisturbed
+	m, err = l.collect(ctx, q)
+	m.Busy = l.IsChanging != nil && l.IsChanging()
 	m.TakesJobs = true
 	return m, err
 }

@@ -2,16 +2,17 @@ package operation
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"os/signal"
-	"strconv"
 	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"systole/crm/api/exit"
+	"systole/crm/view/lists"
 )
 
 // This file runs a command in a child process, the job, which outlasts the command.
@@ -19,8 +20,14 @@ import (
 // The two share a socket. A byte from the command interrupts the job, and the end of the socket tells the job that the command has
 // died. A byte from the job is the status with which the command is to exit, without waiting.
 
-// socketVariable is the environment variable that gives a job the descriptor of its socket.
-const socketVariable = "SYSTOLE_JOB"
+// jobVariable is the environment variable with a job's [assignment]. Unlike a command line, it does not show other users what
+// a script or a person has typed.
+const jobVariable = "SYSTOLE_JOB"
+
+type assignment struct {
+	Socket int      // the descriptor
+	Args   [][]byte // JSON would corrupt a string that is not UTF-8
+}
 
 // process is what a context from [InProcess] knows about the program that it belongs to.
 type process struct {
@@ -35,17 +42,18 @@ func processOf(ctx context.Context) *process {
 	return p
 }
 
-// InProcess returns the context for a crm that has a process of its own, and so may start a job, or be one. Call it once.
-func InProcess(ctx context.Context) context.Context {
+// InProcess returns the context and the arguments for a crm that has a process of its own, and so may start a job, or be one.
+// Call it once.
+func InProcess(ctx context.Context, args []string) (context.Context, []string) {
 	p := &process{}
 	ctx = context.WithValue(ctx, processKey{}, p)
-	fd, err := strconv.Atoi(os.Getenv(socketVariable))
-	if err != nil {
-		return ctx
+	var a assignment
+	if json.Unmarshal([]byte(os.Getenv(jobVariable)), &a) != nil {
+		return ctx, args
 	}
-	os.Unsetenv(socketVariable) // neither is for the programs that the job runs
-	syscall.CloseOnExec(fd)
-	p.command = os.NewFile(uintptr(fd), "command")
+	os.Unsetenv(jobVariable) // neither is for the programs that the job runs
+	syscall.CloseOnExec(a.Socket)
+	p.command = os.NewFile(uintptr(a.Socket), "command")
 	ctx, interrupt := context.WithCancel(ctx)
 	go func() {
 		for _, err := p.command.Read(make([]byte, 1)); err == nil; _, err = p.command.Read(make([]byte, 1)) {
@@ -57,7 +65,7 @@ func InProcess(ctx context.Context) context.Context {
 			interrupt()
 		}
 	}()
-	return ctx
+	return ctx, lists.Map(a.Args, func(arg []byte) string { return string(arg) })
 }
 
 // closeStandardFiles lets whoever reads the command's output see its end.
@@ -78,9 +86,9 @@ func detach(ctx context.Context) {
 	}
 }
 
-// StartJob runs this program again as a job, and returns its exit status. isStarted is false if the caller is to do the work
+// StartJob runs this program as a job with args, and returns its exit status. isStarted is false if the caller is to do the work
 // itself, because it is the job, has no process of its own, or cannot start one.
-func StartJob(ctx context.Context) (status exit.Code, isStarted bool) {
+func StartJob(ctx context.Context, args []string) (status exit.Code, isStarted bool) {
 	if p := processOf(ctx); p == nil || p.command != nil {
 		return 0, false
 	}
@@ -90,7 +98,7 @@ func StartJob(ctx context.Context) (status exit.Code, isStarted bool) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	defer signal.Stop(signals)
-	job, socket, err := spawn()
+	job, socket, err := spawn(args)
 	if err != nil {
 		return 0, false
 	}
@@ -119,7 +127,7 @@ func StartJob(ctx context.Context) (status exit.Code, isStarted bool) {
 	}
 }
 
-func spawn() (job *exec.Cmd, socket *os.File, _ error) {
+func spawn(args []string) (job *exec.Cmd, socket *os.File, _ error) {
 	// The job's end is inherited under its own number, because the user may have passed files under the lowest ones.
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
@@ -130,8 +138,9 @@ func spawn() (job *exec.Cmd, socket *os.File, _ error) {
 	socket = os.NewFile(uintptr(ends[0]), "job")
 	program, err := os.Executable()
 	if err == nil {
+		text, _ := json.Marshal(assignment{ends[1], lists.Map(args, func(arg string) []byte { return []byte(arg) })}) // it cannot fail
 		job = &exec.Cmd{Path: program, Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-			Env: append(os.Environ(), socketVariable+"="+strconv.Itoa(ends[1]))}
+			Env: append(os.Environ(), jobVariable+"="+string(text))}
 		err = job.Start()
 	}
 	if err != nil {

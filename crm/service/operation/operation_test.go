@@ -144,24 +144,22 @@ func TestRecordOutlastsAReloadButNotItsHolder(t *testing.T) {
 }
 
 func TestJoinedWorkKeepsTheTurn(t *testing.T) {
-	for _, node := range []string{"a", "b"} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t)
-			ctx, end := c.begin(t, c.request("a", nil))
-			joining := c.request(node, nil)
-			joining.Joins = ID(ctx)
-			_, endJob := c.begin(t, joining)
-			_, endScript := c.begin(t, joining)
-			endScript()
-			end()
-			if time.Sleep(time.Minute); len(Running(c.cib().Root())) != 1 {
-				t.Errorf("while a job runs on %s: %v", node, Running(c.cib().Root()))
-			}
-			if endJob(); Running(c.cib().Root()) != nil {
-				t.Errorf("after the job on %s: %v", node, Running(c.cib().Root()))
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		ctx, end := c.begin(t, c.request("a", nil))
+		joining := c.request("b", nil)
+		joining.Joins = ID(ctx)
+		job, endJob := c.begin(t, joining)
+		Announce(job, "format the disk")
+		end()
+		time.Sleep(time.Minute)
+		if all := Running(c.cib().Root()); len(all) != 1 || all[0].Step != "format the disk" {
+			t.Errorf("while the job runs: %v", all)
+		}
+		if endJob(); Running(c.cib().Root()) != nil {
+			t.Errorf("after the job: %v", Running(c.cib().Root()))
+		}
+	})
 }
 
 func TestPromptHoldsNobodyUp(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -34,9 +33,7 @@ const (
 
 // Claim takes, renews or ends a turn. It can be repeated.
 type Claim struct {
-	Record Record
-	// Holder identifies the process. Several hold one record if some have joined its operation.
-	Holder      string
+	Record      Record
 	Joins, Ends bool `json:",omitempty"`
 }
 
@@ -57,8 +54,8 @@ type Registry struct {
 	Propose func(context.Context, command.Entry) (command.Reply, error)
 
 	mu sync.Mutex // guards missed, and is held while the record is written
-	// missed counts, by holder, the intervals since its last claim. The holder "" stands for those of an earlier daemon.
-	missed map[string]int
+	// missed counts the intervals since the last claim, or since this daemon began.
+	missed int
 }
 
 // AdminHandler answers the claims of commands.
@@ -73,15 +70,12 @@ func (r *Registry) Claim(ctx context.Context, c Claim) (Grant, error) {
 	own, hasRecord := r.ownRecord()
 	isOwn := hasRecord && own.ID == c.Record.ID
 	switch {
+	case c.Ends && isOwn:
+		return Grant{}, r.write(ctx, nil)
 	case c.Ends:
-		delete(r.missed, c.Holder)
-		if delete(r.missed, ""); isOwn && len(r.missed) == 0 {
-			return Grant{}, r.write(ctx, nil)
-		}
 		return Grant{}, nil
 	case isOwn:
-		r.renew(c.Holder)
-		if c.Joins || own.Step == c.Record.Step {
+		if r.missed = 0; own.Step == c.Record.Step {
 			return Grant{}, nil
 		}
 		return Grant{}, r.write(ctx, &c.Record)
@@ -92,25 +86,23 @@ func (r *Registry) Claim(ctx context.Context, c Claim) (Grant, error) {
 	if busy := r.conflicting(c); busy != nil {
 		return Grant{Busy: busy}, nil
 	}
+	r.missed = 0
 	if err := r.write(ctx, &c.Record); err != nil {
 		return Grant{}, err // if the record was written all the same, it expires
 	}
 	if busy := r.conflicting(c); busy != nil { // another node has written its record at the same time
 		return Grant{Busy: busy}, r.write(ctx, nil)
 	}
-	r.missed = nil
-	r.renew(c.Holder)
 	return Grant{}, nil
 }
 
-func (r *Registry) renew(holder string) {
-	if r.missed == nil {
-		r.missed = map[string]int{}
-	}
-	r.missed[holder] = 0
-}
-
 func (r *Registry) ownRecord() (Record, bool) { return recordOf(command.RecordOf(r.CIB(), r.Node)) }
+
+// HasRecord reports whether an operation runs on this node.
+func (r *Registry) HasRecord() bool {
+	_, has := r.ownRecord()
+	return has
+}
 
 // conflicting returns the operation for which a claim must wait, or nil.
 func (r *Registry) conflicting(c Claim) *Record {
@@ -158,25 +150,17 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 }
 
-// expire counts one interval for each holder.
+// expire counts one interval.
 func (r *Registry) expire(ctx context.Context) (hasRecord bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, hasRecord = r.ownRecord(); !hasRecord {
-		r.missed = nil
+	if !r.HasRecord() {
 		return false
 	}
-	if len(r.missed) == 0 {
-		r.renew("")
-	}
-	for holder := range r.missed {
-		r.missed[holder]++
-	}
-	isGone := func(_ string, missed int) bool { return missed > maxMissed }
-	if maps.DeleteFunc(r.missed, isGone); len(r.missed) == 0 {
+	if r.missed++; r.missed > maxMissed {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
-		_ = r.write(ctx, nil) // if this fails, the count begins again
+		_ = r.write(ctx, nil) // if this fails, the next interval tries again
 	}
 	return true
 }

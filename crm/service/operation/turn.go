@@ -17,7 +17,8 @@ import (
 
 // This file is the holder's side: it waits for its turn, and keeps it.
 
-// Variable is the environment variable with the ID of the operation that has started a program. A crm that finds it joins that one.
+// Variable is the environment variable with the ID of the operation that has started a program. A crm that finds it
+// needs no turn, because its parent has one.
 const Variable = "SYSTOLE_OPERATION"
 
 const (
@@ -29,7 +30,7 @@ const (
 // Request asks for a turn.
 type Request struct {
 	Title string
-	// Joins is the ID of the operation that this work is part of, or "".
+	// Joins is the ID of the operation on another node that this work is part of, or "".
 	Joins string
 	// Claim reaches this node's [Registry]; see [Through].
 	Claim func(context.Context, Claim) (Grant, error)
@@ -87,7 +88,7 @@ func Begin(ctx context.Context, r Request) (_ context.Context, end func(), _ err
 		return ctx, func() {}, nil
 	}
 	record := Record{ID: cmp.Or(r.Joins, rand.Text()), Title: r.Title, Began: time.Now().UTC().Truncate(time.Second)}
-	t := &turn{request: r, busy: make(chan struct{}, 1), claim: Claim{Record: record, Holder: rand.Text(), Joins: r.Joins != ""}}
+	t := &turn{request: r, busy: make(chan struct{}, 1), claim: Claim{Record: record, Joins: r.Joins != ""}}
 	if err := t.take(ctx); err != nil {
 		return ctx, nil, err
 	}
@@ -116,7 +117,7 @@ func (t *turn) take(ctx context.Context) error {
 		grant, err := t.request.Claim(ctx, t.claim)
 		switch {
 		case err != nil:
-			t.send(ctx, func(c *Claim) { c.Ends = true }) // it may have been granted
+			t.send(ctx, Claim{Record: t.claim.Record, Ends: true}) // it may have been granted
 			return err
 		case grant.Busy == nil:
 			t.isHeld = true
@@ -132,12 +133,10 @@ func (t *turn) take(ctx context.Context) error {
 	}
 }
 
-// send sends a changed copy of the claim. It ignores errors: a renewal is repeated, and a turn that is not ended expires.
-func (t *turn) send(ctx context.Context, change func(*Claim)) Grant {
+// send sends a claim. It ignores errors: a renewal is repeated, and a turn that is not ended expires.
+func (t *turn) send(ctx context.Context, claim Claim) Grant {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewInterval)
 	defer cancel()
-	claim := t.claim
-	change(&claim)
 	grant, _ := t.request.Claim(ctx, claim)
 	return grant
 }
@@ -148,7 +147,7 @@ func (t *turn) renew(ctx context.Context, step *string) {
 	if step != nil {
 		t.claim.Record.Step = *step
 	}
-	if t.isHeld && t.send(ctx, func(*Claim) {}).Busy != nil {
+	if t.isHeld && t.send(ctx, t.claim).Busy != nil {
 		t.isHeld = false
 		t.lose(ErrLost)
 	}
@@ -157,7 +156,7 @@ func (t *turn) renew(ctx context.Context, step *string) {
 func (t *turn) release(ctx context.Context) {
 	defer t.lock()()
 	if t.isHeld {
-		t.send(ctx, func(c *Claim) { c.Ends = true })
+		t.send(ctx, Claim{Record: t.claim.Record, Ends: true})
 	}
 	t.isHeld = false
 }

@@ -18,3 +18,11 @@ func Filter[T any](all []T, keep func(T) bool) (kept []T) {
 
 // SortedSet returns the elements in order and without duplicates; nil if there are none.
 func SortedSet[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+// Map returns the result of convert for each element.
+func Map[T, U any](all []T, convert func(T) U) (converted []U) {
+	for _, element := range all {
+		converted = append(converted, convert(element))
+	}
+	return converted
+}
