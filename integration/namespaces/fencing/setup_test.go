@@ -3,10 +3,12 @@ package fencing
 import (
 	"context"
 	"encoding/pem"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,18 +38,27 @@ type pair struct {
 	starts string // the machines that a device was told to start
 }
 
-func begin(t *testing.T) *pair {
+func skipUnlessLong(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make long runs it")
 	}
+}
+
+func begin(t *testing.T) *pair { return beginWith(t, nscluster.Builtin(), (*pair).ownFiles) }
+
+// beginWith starts a pair without resources, and calls booted after each boot of a machine.
+func beginWith(t *testing.T, web nscluster.Web, booted func(*pair, *netlab.Node) error) *pair {
+	skipUnlessLong(t)
 	p := &pair{T: t}
 	var err error
 	p.dir, err = os.MkdirTemp("/tmp", "f") // the path must be short, because it has sockets
 	p.must(err)
-	t.Cleanup(func() { os.RemoveAll(p.dir) })
+	p.must(syscall.Mount("disks", p.dir, "tmpfs", 0, "mode=700"))
+	t.Cleanup(func() { p.must(errors.Join(syscall.Unmount(p.dir, syscall.MNT_DETACH), os.Remove(p.dir))) })
 	p.must(os.Symlink(filepath.Join(nscluster.Bin(), "crm"), filepath.Join(p.dir, "stonith_admin")))
 	p.Cluster, err = nscluster.Start(t.Context(),
-		nscluster.Options{Dir: p.dir, Bin: nscluster.Bin(), Nodes: 2, DetectWithin: 5 * time.Second, Web: nscluster.Builtin(), Crowded: true, Booted: p.ownFiles})
+		nscluster.Options{Dir: p.dir, Bin: nscluster.Bin(), Nodes: 2, DetectWithin: 5 * time.Second, Web: web, Crowded: true,
+			Booted: func(n *netlab.Node) error { return booted(p, n) }})
 	if p.Cluster != nil {
 		t.Cleanup(p.Lab.Close)
 	}
