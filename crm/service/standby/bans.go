@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,38 +16,14 @@ import (
 // This file adds and lifts release bans, which keep a server's older release away from data that a newer one has used.
 // crm/readiness/DESIGN.md has the rules.
 
-const (
-	// banTimeout is how long a start waits for its bans. It then goes ahead, and they are written later.
-	banTimeout = 3 * time.Second
-	// standbyTimeout is how long a comparison waits for the other standbys.
-	standbyTimeout = 2 * time.Second
-)
+// banTimeout is how long a start waits for its bans. It then goes ahead, and they are written later.
+const banTimeout = 3 * time.Second
 
 // releaseBan keeps a primitive off a node. why says what differs.
 type releaseBan struct{ resource, node, why string }
 
-// olderStandbys compares a server with the other standbys. A node that does not answer keeps its last result.
-func (in *inspector) olderStandbys(ctx context.Context, here usage.Server, task readiness.Task) map[string]string {
-	ctx, cancel := context.WithTimeout(ctx, standbyTimeout)
-	defer cancel()
-	older := map[string]string{}
-	maps.Copy(older, in.checker.releases.get(task.Resource).olderStandbys)
-	others := slices.DeleteFunc(in.cluster.BannableNodes(task.Resource), func(node string) bool {
-		return node == in.Node || node == task.Peer || !in.cluster.Online(node)
-	})
-	for _, reply := range usageRoute.AskAll(ctx, in.Peers, others, task.Resource) {
-		switch skew, err := here.Skew(ctx, reply.Node, reply.Answer.Programs); {
-		case reply.Err != nil, err != nil:
-		case skew.Relation.MayConvert():
-			older[reply.Node] = skew.Why
-		default:
-			delete(older, reply.Node)
-		}
-	}
-	return older
-}
-
-// banOlderNodes runs before each start. If this node's release is newer, it bans the resource from the older nodes.
+// banOlderNodes runs before each start. If this node's release is newer, it bans the resource from all others, also from
+// those that are away. A node that has the newer release too lifts its ban.
 func (c *Checker) banOlderNodes(ctx context.Context, resource string) {
 	last := c.releases.takeForStart(resource)
 	if last.peer == "" || !last.Relation.MayConvert() && !last.IsOutdated() {
@@ -67,10 +42,10 @@ func (c *Checker) banOlderNodes(ctx context.Context, resource string) {
 		if !last.Relation.MayConvert() {
 			return
 		}
-		bans := []releaseBan{{resource, last.peer, last.Why}}
-		for _, node := range slices.Sorted(maps.Keys(last.olderStandbys)) {
-			if node != last.peer {
-				bans = append(bans, releaseBan{resource, node, last.olderStandbys[node]})
+		var bans []releaseBan
+		for _, node := range in.cluster.BannableNodes(resource) {
+			if node != in.Node {
+				bans = append(bans, releaseBan{resource, node, last.Why})
 			}
 		}
 		c.addBansOrRetry(ctx, in.cluster, bans)

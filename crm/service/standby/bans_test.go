@@ -104,6 +104,17 @@ func TestStartOfANewerReleaseBansTheOlderNode(t *testing.T) {
 	}
 }
 
+func TestStartOfANewerReleaseBansANodeThatIsAway(t *testing.T) {
+	p := newBannedPair(t)
+	var err error
+	if p.doc, err = cib.ParseCIB([]byte(strings.Replace(p.doc.Root().String(), "</nodes>", `<node id="3" uname="c"/></nodes>`, 1))); err != nil {
+		t.Fatal(err)
+	}
+	p.compared(readiness.ChangedRelease)
+	p.start()
+	p.expect("the start", `id="cli-ban-older-release-web-on-c"`)
+}
+
 func TestOlderStandbyBansItselfOnceAndLiftsItsBan(t *testing.T) {
 	const ownBan = `<rsc_location id="cli-ban-older-release-web-on-b" rsc="site" node="b" score="-INFINITY"/>`
 	p := newBannedPair(t)

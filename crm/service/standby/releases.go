@@ -28,8 +28,6 @@ type comparison struct {
 	peer   string
 	theirs []usage.Program
 	at     time.Time
-	// olderStandbys says what differs for each node, other than the peer, whose release is older than this node's.
-	olderStandbys map[string]string
 }
 
 // releaseTable has what this node knows about the releases of its servers, by resource. Make it with newReleaseTable. It is

@@ -84,11 +84,7 @@ func (in *inspector) versionDifference(ctx context.Context, task readiness.Task)
 	}
 	in.checker.releases.remember(task.Resource, there.Programs)
 	skew, err := here.Skew(ctx, task.Peer, there.Programs)
-	found := comparison{Skew: skew, peer: task.Peer, theirs: there.Programs, at: time.Now()}
-	if err == nil && skew.Relation.MayConvert() {
-		found.olderStandbys = in.olderStandbys(ctx, here, task)
-	}
-	return found, err
+	return comparison{Skew: skew, peer: task.Peer, theirs: there.Programs, at: time.Now()}, err
 }
 
 func (in *inspector) compareVersions(ctx context.Context, task readiness.Task) readiness.Finding {
