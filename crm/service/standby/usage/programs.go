@@ -22,6 +22,7 @@ import (
 	"systole/agents/support/nofollow"
 	"systole/crm/readiness"
 	"systole/crm/service/standby/samefiles"
+	"systole/crm/view/lists"
 )
 
 // This file finds the files with a server's code, and identifies each by its package or its checksum.
@@ -37,6 +38,8 @@ type Program struct {
 	// Changed is when the file was put in place on this machine.
 	Changed     time.Time `json:",omitzero"`
 	IsDirectory bool      `json:",omitempty"`
+	// NewestModule is when the code in a script's directory last changed. The directory's Checksum is that of this code.
+	NewestModule time.Time `json:",omitzero"`
 	Use
 }
 
@@ -48,6 +51,8 @@ type Use struct {
 	IsWrapper bool `json:",omitempty"`
 	// IsLoaded is true if the server was started after the file was put in place.
 	IsLoaded bool `json:",omitempty"`
+	// Started is when the server was started.
+	Started time.Time `json:",omitzero"`
 }
 
 // These are the packages and programs that run a server's code without being it.
@@ -149,6 +154,7 @@ func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, e
 	for i, p := range all {
 		all[i].Use = Use{
 			IsCommand: i < len(commands), IsProcess: slices.Contains(code.Programs, p.Target), IsLoaded: p.Changed.Before(code.Oldest),
+			Started: code.Oldest,
 		}
 	}
 	if s.Server.Title != "" && slices.ContainsFunc(all, func(p Program) bool { return p.IsProcess && p.isOwnCode() }) {
@@ -164,8 +170,8 @@ func isSystole(path string) bool {
 	return slices.Contains([]string{"systoled", "crm"}, filepath.Base(path))
 }
 
-// commands returns the programs, scripts and directories of the unit's main command, and the local programs that these
-// scripts name. named has all paths that the unit and the scripts name.
+// commands returns the programs, scripts and directories of the unit's main command, the local programs that these
+// scripts name, and the directories with their modules. named has all paths that the unit and the scripts name.
 func (s Server) commands() (commands, named []string) {
 	add := func(path string) {
 		if !slices.Contains(commands, path) && !s.Shared(path) && !isSystole(path) { // shared code moves with the data
@@ -190,6 +196,11 @@ func (s Server) commands() (commands, named []string) {
 			if s.isCode(word) {
 				add(filepath.Clean(word))
 			}
+		}
+	}
+	for _, script := range lists.Filter(commands, loadsModules) {
+		if dir := strings.TrimSuffix(filepath.Dir(script), "/bin"); belongsToOneProgram(dir) {
+			add(dir)
 		}
 	}
 	return commands, named
@@ -245,6 +256,9 @@ func (s Server) identify(ctx context.Context, paths []string) ([]Program, error)
 		case info == nil:
 		case info.IsDir():
 			all[i].IsDirectory = true
+			if slices.ContainsFunc(paths, loadsModules) && belongsToOneProgram(path) {
+				s.identifyModules(ctx, &all[i])
+			}
 		case info.Mode().IsRegular():
 			files = append(files, all[i].Target)
 		}
@@ -259,7 +273,7 @@ func (s Server) identify(ctx context.Context, paths []string) ([]Program, error)
 			}
 		}
 	}
-	return all, err
+	return all, cmp.Or(err, ctx.Err())
 }
 
 // sitePrograms returns the versions of PHP and of a locally installed WordPress. They need special code: WordPress has no process

@@ -157,6 +157,7 @@ func (c *comparison) compare(own, theirs Program) {
 		c.differs = true
 		c.note(readiness.UnknownRelease, c.Node+" has no "+own.Path)
 	case own.IsDirectory && theirs.IsDirectory:
+		c.compareModules(own, theirs)
 		if own.Target != theirs.Target {
 			c.note(readiness.UnknownRelease, fmt.Sprintf("%s uses %s, but %s uses %s", c.Node, own.Target, c.other, theirs.Target))
 		}

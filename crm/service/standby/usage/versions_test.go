@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/agents/support/footprint"
 	"systole/agents/systemd"
@@ -89,6 +90,9 @@ func TestEachMachineResolvesItsOwnPrograms(t *testing.T) {
 		"another script": {
 			"store-1/server store/app.py", "", func(b installation) { b.unpackBeside(one, "2") }, readiness.ChangedRelease,
 		},
+		"another module": {
+			"store-1/server store/app.py", "", func(b installation) { b.write("store-1/lib/module.py", "2") }, readiness.ChangedRelease,
+		},
 		"another directory": {"store-1/server store", "", func(b installation) { b.unpackBeside(one, "2") }, readiness.UnknownRelease},
 		"another unit": {
 			"store-1/server", "store-2/server", func(b installation) { b.unpackBeside(two, "1") }, readiness.ChangedRelease,
@@ -106,7 +110,7 @@ func TestEachMachineResolvesItsOwnPrograms(t *testing.T) {
 			row.change(in)
 			if row.commandOnB != "" {
 				s = in.server(row.commandOnB)
-			} else if isSame := row.want == readiness.SameRelease; before.IsOutdated() == isSame {
+			} else if isSame := row.want == readiness.SameRelease; before.IsOutdated() == isSame && story != "another module" {
 				t.Errorf("IsOutdated is %v", isSame)
 			}
 			if got, err := s.Skew(t.Context(), "a", theirs); err != nil || got.Relation != row.want ||
@@ -114,6 +118,20 @@ func TestEachMachineResolvesItsOwnPrograms(t *testing.T) {
 				t.Errorf("got %+v, %v", got, err)
 			}
 		})
+	}
+}
+
+// A machine's own settings or generated code must bar no failover, and raise no warning.
+func TestOldDifferenceInModulesOnlyBarsTheUndo(t *testing.T) {
+	in := install(t)
+	s := in.server("store/server store/app.py")
+	in.write("store-1/local.py", "a")
+	theirs, err := s.programs(t.Context(), footprint.Code{Programs: []string{in.path("store-1/server")}, Oldest: time.Now().Add(time.Hour)})
+	in.must(err)
+	in.awaitNextFileTime()
+	in.write("store-1/local.py", "b")
+	if got, err := s.Skew(t.Context(), "a", theirs); err != nil || got.Relation != readiness.UnknownRelease || got.Scripts != "" {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
