@@ -8,7 +8,7 @@
   any_errors_fatal: true
   tasks:
     - name: Move the services away
-      ansible.builtin.command: crm -w node standby
+      ansible.builtin.command: crm -w node standby --watch 30s
       changed_when: true
 
     - name: Upgrade the packages
@@ -33,3 +33,7 @@
     - name: Check that the site is served, and would fail over
       ansible.builtin.command: crm health --check
       changed_when: false
+      register: health
+      until: health.rc == 0
+      retries: 20
+      delay: 10

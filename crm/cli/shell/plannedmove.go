@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"systole/crm/admin/goal"
 	"systole/crm/admin/source"
 	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/config/cib"
+	"systole/crm/consensus/wake"
 	"systole/crm/readiness"
 	"systole/crm/service/operation"
 )
@@ -25,11 +27,15 @@ type plannedMove struct {
 	what         string
 	destinations []readiness.Destination // where the user has asked the services to go, if anywhere
 	unchecked    bool                    // the argument "force" was given
+	watchFor     time.Duration           // how long the services must go on working
 	// undo takes the change back, and undoCommand tells the user how to. Without undo, the committed difference is
 	// reverted.
 	undo        func(context.Context) error
 	undoCommand string
 }
+
+// watchPause is the time between two verdicts while a move is watched. Each of them sends requests to the services.
+const watchPause = 5 * time.Second
 
 // errUndone is wrapped in the error of a move that has failed, and was taken out of the configuration again.
 var errUndone = errors.New("was undone")
@@ -119,6 +125,13 @@ func (r *moveRun) verify(ctx context.Context) error {
 		return nil
 	}
 	failure, err := r.watch.AwaitFailure(ctx, r.Source, r.missedGoal != nil, r.goals...)
+	for end := time.Now().Add(r.watchFor); time.Now().Before(end) && len(r.check.move.Starts) > 0; {
+		if failure != "" || err != nil || r.missedGoal != nil {
+			break
+		}
+		wake.Sleep(ctx, min(watchPause, time.Until(end))) // the next call reports a cancellation
+		failure, err = r.watch.AwaitFailure(ctx, r.Source, false, r.goals...)
+	}
 	if failure == "" {
 		if err = errors.Join(r.missedGoal, err); err == nil {
 			r.infoEach(r.watch.Unverified())

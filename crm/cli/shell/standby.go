@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"systole/crm/admin/change"
 	"systole/crm/admin/goal"
 	"systole/crm/api/exit"
@@ -18,6 +20,10 @@ import (
 
 const standbyAttribute = "standby"
 
+func watchFlag(fs *pflag.FlagSet) {
+	fs.Duration("watch", 0, "with -w, how long the moved services must go on working")
+}
+
 // nodeStandby puts nodes in standby as a [plannedMove]. An undo ends only the standbys that this command has begun.
 func nodeStandby(ctx context.Context, c *Call) error {
 	nodes, untilReboot, err := c.flagTargets(ctx)
@@ -27,6 +33,9 @@ func nodeStandby(ctx context.Context, c *Call) error {
 	m := plannedMove{
 		what:        "the standby of " + strings.Join(nodes, " and "),
 		undoCommand: "crm node online " + strings.Join(nodes, " "),
+	}
+	if m.watchFor, _ = c.Flags.GetDuration("watch"); m.watchFor > 0 && !followsMove(c) {
+		return exit.Errorf(exit.Usage, "--watch needs crm -w, and does not work with --force")
 	}
 	m.Client, m.goals = "crm node standby", []goal.Goal{goal.AllOf(&nodes, goal.Evacuated)}
 	if untilReboot {

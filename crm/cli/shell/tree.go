@@ -187,7 +187,7 @@ func nodeCommands() []*Command {
 	return []*Command{
 		{Name: "show", Aliases: []string{"list"}, Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
 		{Name: "status", Args: "[NODE…]", Short: "Show nodes and their attributes", Max: -1, Shows: ShowsSeparately(nodeShow, nodeStates), Complete: Nodes},
-		{Name: "standby", Args: "[NODE…] [reboot|forever]", Short: "Put nodes in standby, moving all resources off them", Max: -1, Changes: true, Flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs) }, Run: nodeStandby, NeedsJob: followsMove, Complete: Nodes},
+		{Name: "standby", Args: "[NODE…] [reboot|forever]", Short: "Put nodes in standby, moving all resources off them", Max: -1, Changes: true, Flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs); watchFlag(fs) }, Run: nodeStandby, NeedsJob: followsMove, Complete: Nodes},
 		{Name: "online", Args: "[NODE…]", Short: "Take nodes out of standby; with -w, wait until their data has caught up", Max: -1, Changes: true, Flags: all, Run: nodeOnline, Complete: Nodes},
 		{Name: "maintenance", Args: "[NODE…]", Short: "Put nodes into maintenance mode, leaving their resources unmanaged", Max: -1, Changes: true, Flags: all, Run: setNodeFlag("node maintenance", "maintenance", "true"), Complete: Nodes},
 		{Name: "ready", Args: "[NODE…]", Short: "Take nodes out of maintenance mode", Max: -1, Changes: true, Flags: all, Run: clearNodeFlag("node ready", "maintenance"), Complete: Nodes},
