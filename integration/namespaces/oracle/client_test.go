@@ -36,6 +36,7 @@ var (
 	page           = request{http.MethodGet, "http://" + address + "/"}
 	securePage     = request{http.MethodGet, "https://" + address + "/"}
 	upload         = request{http.MethodPut, "http://" + address + "/up/file"}
+	storePage      = request{http.MethodGet, "http://" + address + ":8080/"}
 	shopPage       = request{http.MethodGet, "http://" + shopName + "/"}
 	secureShopPage = request{http.MethodGet, "https://" + shopName + "/"}
 	query          = request{"SELECT 1", "postgres://shop@" + address + "/postgres?sslmode=disable"}

@@ -24,6 +24,7 @@ const (
 	shop     siteKind = "shop"     // the same with the template's defaults, and a PHP application that is served by name
 	service  siteKind = "service"  // nginx runs on one machine, with its uploads on a shared disk
 	database siteKind = "database" // PostgreSQL runs on one machine, on a shared disk
+	store    siteKind = "store"    // nginx and the server of store.sh run on one machine, on a shared disk
 	lvsPair  siteKind = "lvs-pair" // nginx runs on two real servers, with direct routing
 )
 
@@ -55,6 +56,9 @@ func newSite(t *testing.T, k siteKind, prepare string) *site {
 		s.addServers(lab, query)
 		apply = "service name=pg from=a units=" + postgres + " dirs=/var/lib/postgresql,/etc/postgresql storage=shared:" + attachDisk(t, lab.Dir+"/disk", "200M", s.pair)
 		install = script(t, "database.sh")
+	case store:
+		s.addServers(lab, page, storePage)
+		apply = "service name=store from=a units=nginx,store dirs=/var/lib/store check=/ port=8080 storage=shared:" + attachDisk(t, lab.Dir+"/disk", "64M", s.pair)
 	case lvsPair:
 		s.addDirectors(lab)
 		apply = "lvs-pair check=/ servers=10.77.0.13,10.77.0.14"
@@ -158,6 +162,8 @@ func (s *site) form(prepare string) {
 	switch s.kind {
 	case database:
 		start = "systemctl enable --now systoled"
+	case store:
+		start = "systemctl start store; " + start
 	case lvsPair:
 		start = startDaemon
 	}

@@ -22,12 +22,10 @@ import (
 
 // patchScript returns the lines of the manual's unattended patch day.
 func patchScript(t *testing.T) string {
-	page, err := os.ReadFile("../../../docs/maintenance.md")
+	script, err := nscluster.PatchDayScript()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "## Patch day")
-	script := regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section)
 	if lines := strings.Count(script, "\n"); lines == 0 || lines > 10 {
 		t.Fatalf("the script has %d lines:\n%s", lines, script)
 	}
@@ -119,7 +117,7 @@ func (p pair) patchDay(upgrade string) (output string, status int) {
 	go server.Serve(logins)
 	defer server.Close()
 	p.must(os.WriteFile(filepath.Join(dir, "ssh"), []byte(ssh), 0o755))
-	script := exec.CommandContext(p.Context(), "sh", "-c", patchScript(p.T))
+	script := exec.CommandContext(p.Context(), "sh", "-c", strings.Replace(patchScript(p.T), "--watch 30s", "--watch 1s", 1))
 	script.Env = []string{"PATH=" + dir + ":/usr/bin:/bin", "LOGINS=" + logins.Addr().String()}
 	out, _ := script.CombinedOutput()
 	p.Logf("%s", out)
