@@ -48,10 +48,10 @@ as_script() {
 	store_unit /usr/sbin/store
 }
 
-# as_module changes only a file that the unit does not name.
+# as_module changes only a file whose path neither the unit nor the script has.
 as_module() {
 	store_code "$1" | install -D -m 644 /dev/stdin /opt/store/lib/Store.pm
-	echo 'require "/opt/store/lib/Store.pm";' >/opt/store/main.pl
+	echo 'require($0 =~ s|main.pl|lib/Store.pm|r);' >/opt/store/main.pl
 	store_unit '/usr/bin/perl /opt/store/main.pl'
 }
 

@@ -206,7 +206,7 @@ func (s Server) commands() (commands, named []string) {
 	return commands, named
 }
 
-var codeExtensions = []string{".jar", ".war", ".dll", ".pl", ".py", ".rb", ".js", ".mjs", ".php", ".lua", ".sh"}
+var codeExtensions = []string{".jar", ".war", ".dll", ".pl", ".pm", ".py", ".rb", ".js", ".mjs", ".cjs", ".ts", ".php", ".lua", ".sh"}
 
 // isCode reports whether a path is a program or a script. A file that may not be read is judged by its name.
 func (s Server) isCode(path string) bool {
