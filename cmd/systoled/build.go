@@ -34,7 +34,7 @@ import (
 	"systole/crm/service/cluster"
 	"systole/crm/service/database"
 	"systole/crm/service/dlm"
-	"systole/crm/service/drillrunner"
+	"systole/crm/service/drillserver"
 	"systole/crm/service/events"
 	"systole/crm/service/fencesetup"
 	"systole/crm/service/inspect"
@@ -175,9 +175,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Data:           data, Reload: d.reloadResource, Promotion: databases.Blockers, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.operations = &operation.Registry{Node: d.id.Node, CIB: d.node.CIB, Changed: d.node.Changed, CatchUp: d.node.CatchUp, Propose: d.node.Propose}
-	d.drills = &drillrunner.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
-		Changed: d.node.Changed, RecordEvent: d.node.Remember, Claim: d.operations.Claim,
-		Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
+	d.drills = &drillserver.Server{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
+		Changed: d.node.Changed, RecordEvent: d.node.Remember,
+		Check: d.standby.Everywhere, Visit: d.standby.Visit, SameData: d.standby.SameData,
 		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
@@ -194,7 +194,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: validator.AdminHandler(),
 			report.AdminPrefix: reporter.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
-			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillrunner.AdminPrefix: d.drills.AdminHandler(),
+			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), drillserver.AdminPrefix: d.drills.AdminHandler(),
 			fencesetup.AdminPrefix: setup.Mount(peers), standby.MoveAdminPath: d.standby.MoveHandler(), database.AdminPath: databases.AdminHandler(),
 			standby.ServedAdminPath:   d.standby.ServedHandler(),
 			inspect.PagesAdminPath:    machine.PagesHandler(),

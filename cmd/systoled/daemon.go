@@ -25,7 +25,7 @@ import (
 	"systole/crm/node/watchdog"
 	"systole/crm/service/cluster"
 	"systole/crm/service/dlm"
-	"systole/crm/service/drillrunner"
+	"systole/crm/service/drillserver"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/operation"
 	"systole/crm/service/secret"
@@ -68,7 +68,7 @@ type daemon struct {
 	mounts     *mountguard.Guard
 	claims     *vipclaim.Claimer
 	operations *operation.Registry
-	drills     *drillrunner.Conductor
+	drills     *drillserver.Server
 	jobs       *templatejob.Server
 	reexec     atomic.Bool // the program is to be re-executed; see reload.go
 

@@ -24,7 +24,7 @@ const (
 		fencing/ask fencing/read fencing/write fencing/run fencing/lock
 		files/scan files/read files/apply files/named lvs/directors lvs/facts lvs/visitors
 		readiness readiness/control readiness/move readiness/needs readiness/ask/usage readiness/ask/skew
-		readiness/ask/ports readiness/ask/visit readiness/ask/probe readiness/ask/standby readiness/ask/sync
+		readiness/ask/visit readiness/ask/probe readiness/ask/standby readiness/ask/sync
 		readiness/ask/addresses readiness/ask/report readiness/ask/traces readiness/ask/left-behind`
 )
 

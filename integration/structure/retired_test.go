@@ -21,7 +21,7 @@ var retiredWords = map[string]string{
 var retiredInNames = map[string]string{"look": "poll", "said": "output", "tell": "notify", "told": "notified"}
 
 // notYetRenamed are the names that still have a retired word. Remove each with its renaming, and add none.
-var notYetRenamed = strings.Fields(`Blot Doubtful Duty DutyCatchUp DutyConfirm DutyNone DutyResign IsKnock Keeper KindTold Knock
+var notYetRenamed = strings.Fields(`Blot Doubtful Duty DutyCatchUp DutyConfirm DutyNone DutyResign Keeper KindTold Knock
 	LinkPatience Look LookBeneath Looked Obstacle Patience ReplicaDuty Rival Said Sight Standing Station Stations
 	Tell TellProvider Told Trouble Wish Wishes`)
 

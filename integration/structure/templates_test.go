@@ -23,7 +23,7 @@ var knowTemplates = []string{"crm/control/catalog", "crm/setup/template", "integ
 
 // judges are the packages that draw conclusions about services. There, even a name that is an ordinary word is refused.
 var judges = []string{
-	"crm/view/health", "crm/readiness", "crm/view/sitebackup", "crm/control/drill", "crm/service/drillrunner",
+	"crm/view/health", "crm/readiness", "crm/view/sitebackup", "crm/control/drill", "crm/admin/drillrunner", "crm/service/drillserver",
 	"crm/service/standby",
 }
 

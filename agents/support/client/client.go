@@ -1,4 +1,4 @@
-// Package client connects to a service as its clients would, and compares the answers before and after a move.
+// Package client connects to a service as its clients would.
 package client
 
 import (
@@ -38,8 +38,6 @@ type Answer struct {
 	// Status is that of "GET /"; 0 without HTTP.
 	Status      int
 	Certificate *visit.Certificate
-	// IsKnock is true if the answer comes from [Knock], which tests only whether a SYN reaches a server.
-	IsKnock bool `json:",omitempty"`
 }
 
 const (

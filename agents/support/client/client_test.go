@@ -6,10 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"strings"
 	"testing"
-
-	"systole/resources/visit"
 )
 
 func askAt(t *testing.T, l net.Listener, withHTTP bool) Answer {
@@ -50,36 +47,6 @@ func TestOtherServersAreSentNothing(t *testing.T) {
 		sent, _ := io.ReadAll(conn)
 		if a := <-answer; len(sent) > 0 || a.Refusal != "" {
 			t.Errorf("after the greeting %q: sent %q, got %+v", greeting, sent, a)
-		}
-	}
-}
-
-func TestRegression(t *testing.T) {
-	with := func(name string, c visit.Certificate) Answer {
-		c.Names = []string{name}
-		return Answer{Certificate: &c}
-	}
-	shop := with("www.shop.example", visit.Certificate{Trusted: true})
-	for i, row := range []struct {
-		before, after Answer
-		want          string
-	}{
-		{Answer{}, Answer{Refusal: "no answer"}, "cannot be reached"},
-		{Answer{Refusal: "no answer"}, Answer{Refusal: "no answer"}, ""},
-		{Answer{Status: 200}, Answer{Status: 404}, "404 instead of 200"},
-		{Answer{Status: 200}, Answer{}, "does not answer HTTP"},
-		{Answer{Status: 401}, Answer{Status: 502}, "502 instead of 401"},
-		{Answer{Status: 404}, Answer{Status: 200}, ""},
-		{shop, Answer{}, "no longer offers TLS"},
-		{shop, with("*.shop.example", visit.Certificate{Trusted: true, Key: "other"}), ""},
-		{shop, with("www.shop.example", visit.Certificate{Expired: true}), "expired"},
-		{shop, with("www.shop.example", visit.Certificate{}), "not trusted"},
-		{shop, with("blog.example", visit.Certificate{Trusted: true}), "not for www.shop.example"},
-		{with("shop", visit.Certificate{SelfSigned: true}), with("shop", visit.Certificate{SelfSigned: true, Key: "other"}), "self-signed"},
-		{with("a.example", visit.Certificate{SelfSigned: true}), with("b.example", visit.Certificate{SelfSigned: true, Key: "other"}), ""},
-	} {
-		if got := row.after.Regression(row.before, "a"); !strings.Contains(got, row.want) || (got == "") != (row.want == "") {
-			t.Errorf("row %d: got %q, want %q", i, got, row.want)
 		}
 	}
 }

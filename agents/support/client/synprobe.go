@@ -125,7 +125,7 @@ type synProbe struct{ client, server netip.AddrPort }
 
 // await reads the reply from the NIC. If the probe's own SYN comes back, the director has chosen this machine as the server.
 func (k synProbe) await(nic *os.File) Answer {
-	a := Answer{Port: k.server.Port(), IsKnock: true}
+	a := Answer{Port: k.server.Port()}
 	packet := make([]byte, 128)
 	for {
 		n, err := nic.Read(packet)

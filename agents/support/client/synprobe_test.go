@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"systole/agents/internal/nstest"
-	"systole/resources/visit"
 )
 
 // The first thread must never enter the far namespace, because /proc/self follows it.
@@ -64,16 +63,6 @@ func TestKnockGoesThroughTheDirector(t *testing.T) {
 	}
 	if got, err := Knock(t.Context(), netip.MustParseAddr("192.0.2.1"), 80); err == nil {
 		t.Errorf("an address on the NIC: %+v", got)
-	}
-}
-
-func TestKnockIsComparedOnlyAsAConnection(t *testing.T) {
-	before := Answer{Port: 443, Status: 200, Certificate: &visit.Certificate{}}
-	if worse := (Answer{Port: 443, IsKnock: true}).Regression(before, "a"); worse != "" {
-		t.Error(worse)
-	}
-	if (Answer{Port: 443, IsKnock: true, Refusal: "no answer"}).Regression(before, "a") == "" {
-		t.Error("a closed port passes")
 	}
 }
 

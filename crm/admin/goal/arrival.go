@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -18,8 +19,8 @@ import (
 	"systole/crm/service/standby"
 )
 
-// This file finds out whether a planned move (a standby, a move or a ban) has broken a service, so that the command can
-// undo it. It records what works before the move, and afterwards waits until the same things work again.
+// This file finds out whether a planned move (a standby, a move, a ban or a drill) has broken a service, so that the
+// command can undo it. It records what works before the move, and afterwards waits until the same things work again.
 //
 // A service works if it runs, its own check passes (evidence.go), and its virtual IPs pass the client check: the daemon
 // connects to them as a client would.
@@ -33,7 +34,9 @@ const (
 	answerTimeout = 75 * time.Second
 	// baselineTimeout bounds the client check before a move, which must not hold up the move from a sick node.
 	baselineTimeout = 10 * time.Second
-	pollInterval    = time.Second
+	// minUptime is how long the services must stay up, to catch one that dies right after its start.
+	minUptime    = 3 * time.Second
+	pollInterval = time.Second
 )
 
 // MoveWatch follows one planned move. Get it from [WatchMove].
@@ -46,7 +49,9 @@ type MoveWatch struct {
 	addresses map[string]readiness.Finding
 	// verified has the primitives whose check or client check has passed after the move.
 	verified map[string]bool
-	last     *status.Status // the one on which the verdict rests
+	// answers has the last client check of each virtual IP after the move.
+	answers map[string]readiness.Finding
+	last    *status.Status // the one on which the verdict rests
 }
 
 // verdict is what one round of checks has found after a move. Each field describes one finding, or is "".
@@ -58,7 +63,7 @@ type verdict struct {
 
 // WatchMove records what works now. Call it before the move is committed.
 func WatchMove(ctx context.Context, src *source.Source, before *cib.Element, move readiness.Move) *MoveWatch {
-	w := &MoveWatch{move: move, before: status.Unpack(before, time.Now()), verified: map[string]bool{}}
+	w := &MoveWatch{move: move, before: status.Unpack(before, time.Now()), verified: map[string]bool{}, answers: map[string]readiness.Finding{}}
 	for _, p := range primitivesIn(w.before, "") {
 		starts := func(node string) bool { return slices.Contains(move.Starts[node], p.id) }
 		if p.servingNodes() != nil && slices.ContainsFunc(move.Nodes(), starts) {
@@ -163,10 +168,13 @@ func (w *MoveWatch) AwaitFailure(
 			}
 			unknown := cmp.Or(clients.unknown, monitors.unknown)
 			if broken := cmp.Or(clients.stillBroken, monitors.stillBroken); broken != "" && unknown == "" {
-				return "", exit.Errorf(exit.Unsatisfied, "%s; the change stays, because that did not work before it either", broken)
+				return "", exit.Errorf(exit.Unsatisfied, "%s; that did not work before the move either", broken)
 			}
 			clientsWereServed = unknown == ""
 			if clientsWereServed {
+				if w.services != nil && !wake.Sleep(ctx, minUptime-time.Since(firstClientCheck)) {
+					return "", context.Cause(ctx)
+				}
 				// Read the status once more: the answer may have come from a service that has already moved back.
 				continue
 			}
@@ -192,21 +200,46 @@ func idleStatus(ctx context.Context, src *source.Source) (*status.Status, error)
 	return status.Unpack(doc.Root(), time.Now()), nil
 }
 
+// StatusWithin returns the status once the cluster has nothing more to do, or after the timeout.
+func StatusWithin(ctx context.Context, src *source.Source, timeout time.Duration) (_ *status.Status, isIdle bool, _ error) {
+	client, err := src.Client()
+	if err != nil {
+		return nil, false, err
+	}
+	settled, err := client.Settle(ctx, timeout)
+	if err != nil {
+		return nil, false, source.WithExitCode(err)
+	}
+	doc, err := src.Read(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	return status.Unpack(doc.Root(), time.Now()), settled.Settled, nil
+}
+
 // failedOnTarget names the first primitive that has newly failed on a node to which the move has sent it. One
 // that was not in service before counts only if somethingIsWrong, because it may then be the cause.
 func (w *MoveWatch) failedOnTarget(now *status.Status, somethingIsWrong bool) string {
-	before := primitivesIn(w.before, "").byID()
-	for _, p := range primitivesIn(now, "") {
-		if !somethingIsWrong && !slices.Contains(w.services, p.id) {
-			continue
-		}
-		for _, node := range slices.Sorted(maps.Keys(w.move.Starts)) {
-			if slices.Contains(w.move.Starts[node], p.id) && p.failuresOn(node) > before[p.id].failuresOn(node) {
-				return p.id + " has failed on " + node
-			}
+	for p, node := range w.newFailures(now) {
+		if somethingIsWrong || slices.Contains(w.services, p.id) {
+			return p.id + " has failed on " + node
 		}
 	}
 	return ""
+}
+
+// newFailures yields each primitive that has newly failed on a node to which the move has sent it, and that node.
+func (w *MoveWatch) newFailures(now *status.Status) iter.Seq2[primitiveState, string] {
+	return func(yield func(primitiveState, string) bool) {
+		before := primitivesIn(w.before, "").byID()
+		for _, p := range primitivesIn(now, "") {
+			for _, node := range slices.Sorted(maps.Keys(w.move.Starts)) {
+				if slices.Contains(w.move.Starts[node], p.id) && p.failuresOn(node) > before[p.id].failuresOn(node) && !yield(p, node) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // firstDown names the first service that is not in service anywhere, unless somebody has stopped it meanwhile.
@@ -254,6 +287,7 @@ func (w *MoveWatch) checkAsClient(ctx context.Context, src *source.Source, now *
 		}
 		// A page that was broken before the move is no reason to undo it, and hides no other page.
 		w.verified[f.Resource] = f.Verdict == readiness.Passed || f.Verdict == readiness.Noted || servesPage(f)
+		w.answers[f.Resource] = f
 		unreported = slices.DeleteFunc(unreported, func(id string) bool { return id == f.Resource })
 	}
 	// The daemon leaves an address out while it, or a resource behind it, does not run normally.

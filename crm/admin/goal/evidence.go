@@ -90,6 +90,12 @@ func (w *MoveWatch) MayHaveStarted(id, node string) bool {
 	return !known || !n.Online || !hasNoNewOperation || now.failuresOn(node) > before.failuresOn(node)
 }
 
+// Answer returns the last client check of a virtual IP after the move, and whether it shows that clients are served. The
+// finding is zero for a resource without such a check.
+func (w *MoveWatch) Answer(id string) (_ readiness.Finding, isServed bool) {
+	return w.answers[id], w.verified[id]
+}
+
 // Unverified says, after a move that has succeeded, which services were only seen to start.
 func (w *MoveWatch) Unverified() (notes []string) {
 	index := readiness.Read(w.last.Source, w.last.Now).Catalog()

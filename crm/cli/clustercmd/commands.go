@@ -43,7 +43,8 @@ func Commands() []*shell.Command {
 		mirrorCommand(),
 		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.ByPosition(shell.Services, shell.Words()),
 			Short: "Test a failover: move a service to its standby, check it, and move it back",
-			Flags: clusterDrillFlags, Run: clusterDrill, Example: "crm cluster drill mail\ncrm cluster drill\ncrm cluster drill --fence",
+			Flags: clusterDrillFlags, Run: clusterDrill, NeedsJob: shell.Always,
+			Example: "crm cluster drill mail\ncrm cluster drill\ncrm cluster drill --fence",
 			Long: "Without a name, the services are tested one at a time, until one fails. " +
 				"The command shows its plan and asks. Each move interrupts the service. Only root may run it. With --fence, run it on the standby. " +
 				"The exit status is 1 if the drill fails, and 107 if the cluster is not ready for it."},

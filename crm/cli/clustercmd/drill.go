@@ -6,17 +6,18 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/admin/drillrunner"
 	"systole/crm/admin/source"
+	"systole/crm/api"
 	"systole/crm/api/exit"
 	"systole/crm/cli/shell"
 	"systole/crm/control/drill"
-	"systole/crm/planning/status"
-	"systole/crm/readiness"
-	"systole/crm/service/drillrunner"
+	"systole/crm/service/drillserver"
+	"systole/crm/service/operation"
 	"systole/crm/view/display"
 )
 
-// This file implements "crm cluster drill", a test failover. The daemon runs it; this command confirms and shows it.
+// This file implements "crm cluster drill", a test failover. It confirms and shows what package drillrunner does.
 
 func clusterDrillFlags(fs *pflag.FlagSet) {
 	fs.Bool("fence", false, "also reset the emptied node with its fence device")
@@ -25,11 +26,7 @@ func clusterDrillFlags(fs *pflag.FlagSet) {
 }
 
 func clusterDrill(ctx context.Context, c *shell.Call) error {
-	client, err := c.Source.Client()
-	if err != nil {
-		return err
-	}
-	var request drillrunner.Request
+	var request drillserver.Request
 	if len(c.Args) > 0 {
 		if request.Service = c.Args[0]; request.Service == "" {
 			return exit.Errorf(exit.Usage, "the name of the service is empty; leave it out to drill all services")
@@ -37,41 +34,39 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 	}
 	request.Fence, _ = c.Flags.GetBool("fence")
 	request.Force, _ = c.Flags.GetBool("force")
-	request.Agreed, err = drillrunner.Plan(ctx, client, request)
+	plan, blockers, err := drillrunner.Plan(ctx, c.Source, request)
 	if err != nil {
 		return source.WithExitCode(err)
 	}
-	printDrillPlan(c, request.Agreed)
-	warnOfBlockers(ctx, c, request.Agreed)
+	printDrillPlan(c, plan)
+	c.WarnOf(blockers) // the risks that were too small to prevent the plan, such as a process that would be killed
 	if err := c.Confirm(ctx, "Start the drill (y/n)? "); err != nil {
 		return err
 	}
 	c.IO.Printf("\n")
-	outcome, err := drillrunner.Drill(ctx, client, request, func(p drillrunner.Progress) { printDrillStep(c, p) })
+	ctx, end, err := c.BeginOperation(ctx)
 	if err != nil {
-		return source.WithExitCode(err)
+		return err
 	}
-	if outcome.Error == "" {
+	defer end()
+	var outcome drillrunner.Progress
+	err = operation.Outlast(ctx, func(context.Context) (err error) { // the drill sees the interruption, and decides what outlasts it
+		outcome, err = drillrunner.Drill(api.OutlastingReloads(ctx), c.Source, request, plan, func(p drillrunner.Progress) { printDrillStep(c, p) })
+		return err
+	}, func() exit.Code {
+		c.Warn(`the drill was interrupted; it checks a move that has begun, and removes its constraints; see "crm status"`)
+		return exit.Error
+	})
+	switch {
+	case err != nil:
+		return source.WithExitCode(err)
+	case outcome.Err == nil:
 		c.IO.Printf("The drill passed: %s.\n", outcome.Detail)
 		return nil
-	}
-	if outcome.Detail != "" {
+	case outcome.Detail != "":
 		c.IO.Printf("Now %s.\n", outcome.Detail)
 	}
-	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Error))
-}
-
-// warnOfBlockers prints the risks that were too small to prevent the plan, such as a process that would be killed.
-func warnOfBlockers(ctx context.Context, c *shell.Call, plan drill.Plan) {
-	doc, err := c.Source.Read(ctx)
-	if err != nil {
-		return
-	}
-	s := status.Unpack(doc.Root(), c.Now())
-	for _, round := range plan.Rounds {
-		move, _ := readiness.PredictMove(doc.Root(), drill.Moved(s, round.Away), c.Now())
-		c.WarnOfMove(ctx, move)
-	}
+	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Err.Error()))
 }
 
 func printDrillPlan(c *shell.Call, plan drill.Plan) {
@@ -87,7 +82,7 @@ func printDrillPlan(c *shell.Call, plan drill.Plan) {
 func printDrillStep(c *shell.Call, p drillrunner.Progress) {
 	line := fmt.Sprintf("%6.1f s  %s", p.Took.Seconds(), p.Step)
 	switch {
-	case p.Error != "":
+	case p.Err != nil:
 		line += ": FAILED"
 	case p.Detail != "":
 		line += " (" + p.Detail + ")"

@@ -166,7 +166,7 @@ func (r *moveRun) takeBack(ctx context.Context) (err error) {
 		err = r.revert(ctx, r.before, r.edited)
 	}
 	if err == nil {
-		r.notHome = r.watch.BringHome(ctx, r.Source, r.undoOrigin(), r.progress)
+		r.notHome = r.watch.BringHome(ctx, r.Source, r.commitUndo, r.progress)
 	}
 	return err
 }
@@ -174,17 +174,22 @@ func (r *moveRun) takeBack(ctx context.Context) (err error) {
 // undoOrigin is the name of an undo in the history of the configuration.
 func (c *Call) undoOrigin() source.Change { return source.Change{Client: "crm " + c.name + " (undo)"} }
 
+// commitUndo is the [goal.Commit] of an undo.
+func (c *Call) commitUndo(ctx context.Context, edit func(*cib.Element) (*cib.Element, error)) error {
+	_, _, err := c.Source.Update(ctx, c.undoOrigin(), edit)
+	return err
+}
+
 // revert takes back the difference between two configurations, and keeps what others have changed since.
 func (c *Call) revert(ctx context.Context, before, after *cib.Element) error {
 	back := cib.Diff(after.Child("configuration"), before.Child("configuration"))
-	_, _, err := c.Source.Update(ctx, c.undoOrigin(), func(root *cib.Element) (*cib.Element, error) {
+	return c.commitUndo(ctx, func(root *cib.Element) (*cib.Element, error) {
 		conf, err := back.Apply(root.Child("configuration"))
 		if err != nil {
 			return nil, err
 		}
 		return withConfiguration(root, conf), nil
 	})
-	return err
 }
 
 func (c *Call) progress(line string) { c.Info("%s", line) }

@@ -1,7 +1,7 @@
 // Package drill plans the test failover of "crm cluster drill", and edits the constraints and the record that a drill
 // keeps in the CIB.
 //
-// It is pure: crm/service/drillrunner carries a plan out. See DESIGN.md.
+// It is pure: crm/admin/drillrunner carries a plan out. See DESIGN.md.
 package drill
 
 import (

@@ -29,18 +29,24 @@ type Step struct {
 // Steps returns the steps of all rounds.
 func (p Plan) Steps() (all []Step) {
 	for _, r := range p.Rounds {
-		add := func(a Action, title string) { all = append(all, Step{r, a, title}) }
-		add(MoveAway, "Move "+r.Away.Phrase("to"))
-		add(CheckAway, "Check "+r.Away.Phrase("on"))
-		if r.Fence {
-			add(Empty, "Stop the remaining resources on "+r.Node)
-			add(Fence, "Reset "+r.Node+" with its fence device")
-			add(Rejoin, "Wait for "+r.Node+" to boot and rejoin")
-		}
-		add(AwaitReady, "Wait until "+r.Node+" can take over")
-		all = append(all, r.Return())
-		add(CheckHome, "Check "+r.Home.Phrase("on"))
+		all = append(all, r.Steps()...)
 	}
+	return all
+}
+
+// Steps returns the steps of one round.
+func (r Round) Steps() (all []Step) {
+	add := func(a Action, title string) { all = append(all, Step{r, a, title}) }
+	add(MoveAway, "Move "+r.Away.Phrase("to"))
+	add(CheckAway, "Check "+r.Away.Phrase("on"))
+	if r.Fence {
+		add(Empty, "Stop the remaining resources on "+r.Node)
+		add(Fence, "Reset "+r.Node+" with its fence device")
+		add(Rejoin, "Wait for "+r.Node+" to boot and rejoin")
+	}
+	add(AwaitReady, "Wait until "+r.Node+" can take over")
+	all = append(all, r.Return())
+	add(CheckHome, "Check "+r.Home.Phrase("on"))
 	return all
 }
 

@@ -15,7 +15,6 @@ package pages
 
 import (
 	"net/netip"
-	"net/url"
 	"slices"
 	"time"
 
@@ -192,13 +191,6 @@ func (w *Watch) Step(now time.Time, e Event) Effects {
 
 // History returns what has been learned so far.
 func (w *Watch) History() History { return w.past.Clone() }
-
-// HasPagesAt reports whether a port is known to speak HTTP.
-func (w *Watch) HasPagesAt(p readiness.Port) bool {
-	asBrowser := w.address
-	asBrowser.Pages = append([]url.URL{{Path: "/"}}, w.address.Pages...)
-	return slices.ContainsFunc(At(asBrowser, p, w.past.sitesFor(w.address.Node)), Page.IsPage)
-}
 
 // machines returns the standbys and the holder.
 func (w *Watch) machines() []*machine { return append(slices.Clip(w.standbys), w.holder) }

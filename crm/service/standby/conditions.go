@@ -125,13 +125,6 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	return r, nil
 }
 
-// AddressFindings has a node check one of its virtual IPs now. A fault must still last for a while to become a problem.
-func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	return addressesRoute.Local(c.cfg.Node, c.addressFindings).Ask(ctx, c.cfg.Peers, node, []string{resource})
-}
-
 // addressFindings reruns the checks of the given addresses only, because the server behind another one may hang.
 func (c *Checker) addressFindings(ctx context.Context, resources []string) ([]readiness.Finding, error) {
 	c.cfg.CatchUp(ctx)

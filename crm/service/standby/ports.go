@@ -2,7 +2,6 @@ package standby
 
 import (
 	"cmp"
-	"context"
 	"net/netip"
 	"os"
 	"slices"
@@ -53,20 +52,6 @@ const (
 
 // proxies are programs that listen on behalf of others. The empty name stands for systemd and the kernel.
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
-
-// PagePorts returns the client ports of a virtual IP that are known to speak HTTP. It asks the node that has the address.
-func (c *Checker) PagePorts(ctx context.Context, f readiness.VirtualIP) ([]readiness.Port, error) {
-	return portsRoute.Local(c.cfg.Node, c.pagePorts).Ask(ctx, c.cfg.Peers, f.Node, f.Resource)
-}
-
-func (c *Checker) pagePorts(ctx context.Context, resource string) ([]readiness.Port, error) {
-	a, err := c.address(ctx, resource)
-	ports := choosePorts(a, socketsOf(a, c.layout()), virtualServices(a))
-	watchers := c.watchersOf([]string{resource})
-	return lists.Filter(ports, func(p readiness.Port) bool {
-		return !p.UDP && (p.IsWeb() || watchers != nil && watchers[0].hasPagesAt(p))
-	}), err
-}
 
 // clientPorts returns the client ports of an address that has been on this node for age. During the warm-up, the
 // address's own server may not listen yet, so no bystander is mistaken for it.

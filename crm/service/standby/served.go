@@ -21,6 +21,8 @@ type ServedRequest struct {
 	Resources []string
 	// Fresh is true to check the addresses now. Otherwise their last findings are returned.
 	Fresh bool
+	// Standby, if set, asks for the [readiness.Ports] findings about that node instead.
+	Standby string `json:",omitempty"`
 }
 
 // Served returns the [readiness.Reachable] finding of each address, from the node that has it.
@@ -44,8 +46,12 @@ func (c *Checker) served(ctx context.Context, q ServedRequest) (all []readiness.
 		findings := c.findingsOf(ctx, node, addresses, q.Fresh)
 		for _, resource := range addresses {
 			key := readiness.Key{Check: readiness.Reachable, Resource: resource}
+			if q.Standby != "" {
+				key.Check = readiness.Ports
+			}
+			isAsked := func(f readiness.Finding) bool { return f.Key == key && (q.Standby == "" || f.Peer == q.Standby) }
 			f := readiness.Finding{Key: key, Node: node}.With(readiness.Unanswered, "its check has no result")
-			if i := slices.IndexFunc(findings, func(f readiness.Finding) bool { return f.Key == key }); i >= 0 {
+			if i := slices.IndexFunc(findings, isAsked); i >= 0 {
 				f = findings[i]
 			}
 			f.Detail, f.Remedy, f.Command = apiserver.Redact(ctx, f.Detail), "", ""

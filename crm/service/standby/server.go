@@ -37,7 +37,6 @@ var (
 	releasesRoute   = rpc.Route[readiness.Move, []readiness.Release]{Path: checkPath + "/move/releases"}
 	usageRoute      = rpc.Route[string, usage.Usage]{Path: checkPath + "/ask/usage"}
 	skewRoute       = rpc.Route[string, string]{Path: checkPath + "/ask/skew"}
-	portsRoute      = rpc.Route[string, []readiness.Port]{Path: checkPath + "/ask/ports"}
 	visitRoute      = rpc.Route[visitRequest, []client.Answer]{Path: checkPath + "/ask/visit"}
 	tryRoute        = rpc.Route[tryRequest, tryResponse]{Path: checkPath + "/ask/try"}
 	openRoute       = rpc.Route[readiness.Port, string]{Path: checkPath + "/ask/open"}
@@ -136,7 +135,6 @@ func (c *Checker) Mount(mux *rpc.Mux) {
 	releasesRoute.Mount(mux, c.localReleases)
 	usageRoute.Mount(mux, c.usage)
 	skewRoute.Mount(mux, c.packageSkew)
-	portsRoute.Mount(mux, c.pagePorts)
 	visitRoute.Mount(mux, c.visit)
 	tryRoute.Mount(mux, c.try)
 	openRoute.Mount(mux, openCommand)

@@ -173,13 +173,6 @@ func (w *watcher) setMark(a readiness.Address, node string, mark bool) {
 	w.cfg.setAttribute(w.ctx, node, command.AttrChange{Name: name, Value: string(resources.Failing), Delete: !mark})
 }
 
-// hasPagesAt is [pages.Watch.HasPagesAt].
-func (w *watcher) hasPagesAt(p readiness.Port) bool {
-	w.state.Lock()
-	defer w.state.Unlock()
-	return w.watch.HasPagesAt(p)
-}
-
 // watchersOf returns the watchers of some addresses of this node, or of all if resources is nil.
 func (c *Checker) watchersOf(resources []string) (some []*watcher) {
 	c.mu.Lock()

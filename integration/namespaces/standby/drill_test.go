@@ -1,7 +1,9 @@
 package standby
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,6 +37,13 @@ func drilled(t *testing.T, nodes int, text string) pair {
 		t.Cleanup(p.Lab.Close)
 	}
 	p.must(err)
+	t.Cleanup(func() { // the output of the last drill that each node has started in the background
+		logs, _ := filepath.Glob(filepath.Join(dir, "*", "drill.log"))
+		for _, path := range logs {
+			text, _ := os.ReadFile(path)
+			t.Logf("%s:\n%s", path, text)
+		}
+	})
 	p.must(p.AwaitOnline(t.Context()))
 	p.must(p.Configure(t.Context(), p.AddressText()+"\n"+text))
 	p.within(time.Minute, "a", "resource locate vip", "on: a")
@@ -71,8 +80,11 @@ func TestDrillOfThree(t *testing.T) {
 	pid := p.halfway("c")
 	p.within(time.Minute, "a", "health", "OK") // locate names b while the start is still running
 	p.says("a", "cluster drill --yes", "another drill is running on c")
-	p.must(p.Node("c").Signal(pid, syscall.SIGKILL))
+	p.must(p.Node("c").Signal(pid, syscall.SIGINT))
 	p.endsAs("interrupted")
+
+	p.must(p.Node("c").Signal(p.halfway("c"), syscall.SIGKILL))
+	p.endsAs("passed")
 
 	p.halfway("c")
 	p.Node("c").PowerCut()
@@ -86,7 +98,7 @@ func TestDrillWithManualFailover(t *testing.T) {
 
 	p.halfway("a")
 	p.must(p.Reload(t.Context(), p.Node("a")))
-	p.endsAs("interrupted")
+	p.endsAs("passed")
 
 	p.says("a", "-w resource param web set fail_start_on b")
 	p.says("a", "cluster drill --yes", "the start of web failed on b", "site runs on a")
@@ -128,6 +140,20 @@ func TestKilledDrillStillChecksTheStandby(t *testing.T) {
 	p.must(p.Node("a").Signal(p.halfway("a"), syscall.SIGKILL))
 	p.says("a", "tool crm_resource --fail --resource vip --node b")
 	p.endsAs("failed")
+}
+
+func TestDrillWhoseJobStopsLeavesNothing(t *testing.T) {
+	p := drilled(t, 2, "location first vip 500: a\n")
+	for _, signal := range []string{"KILL", "STOP"} {
+		job := fmt.Sprintf("$(cat /proc/%d/task/*/children)", p.halfway("a"))
+		p.sh("a", "kill -"+signal+" "+job)
+		p.endsAs("interrupted")
+		if signal == "STOP" { // it wakes up, and must not pin again
+			p.sh("a", "job="+job+"; kill -CONT $job; while test -e /proc/$job/fd/0; do sleep 0.2; done")
+			p.endsAs("interrupted")
+		}
+		p.awaitRest()
+	}
 }
 
 // The survivor of a pair cannot change the configuration, so the pin stays until its peer is back.

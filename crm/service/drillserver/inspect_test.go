@@ -1,4 +1,4 @@
-package drillrunner
+package drillserver
 
 import (
 	"context"
@@ -19,7 +19,6 @@ import (
 // farmNetwork has the faults of a farm whose active machine is b.
 type farmNetwork struct {
 	apiserver.Backend
-	Clients
 	cutOff, down string
 }
 
@@ -51,12 +50,12 @@ func TestDrillChecksTheWholeFarm(t *testing.T) {
 	doc := farmtest.Settled(t, farmtest.Roles{Webs: "a b c"})
 	for want, network := range map[string]farmNetwork{
 		"the share answers a, c; the director sends visitors to a, b, c":          {},
-		"on b, asked from c: 169.254.1.1 port 3307 cannot be reached (no answer)": {cutOff: "c"},
+		"on b, asked from c: port 3307 of share-ip cannot be reached (no answer)": {cutOff: "c"},
 		"the director on b sends no visitors to a: no answer":                     {down: "a"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			current := func() *cib.CIB { return doc }
-			r := run{Conductor: &Conductor{Backend: network, Clients: network, CIB: current, Changed: never}}
+			r := Server{Backend: network, Visit: network.Visit, CIB: current}
 			found, err := r.checkFarm(t.Context(), drill.Services{{ID: "share", Node: "b", Members: []string{"share-ip"}}})
 			got := strings.Join(found, "; ")
 			if err != nil {

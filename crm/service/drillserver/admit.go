@@ -1,4 +1,4 @@
-package drillrunner
+package drillserver
 
 import (
 	"context"
@@ -24,23 +24,33 @@ import (
 // idleTimeout lets the cluster finish what the user's last command has begun.
 const idleTimeout = 10 * time.Second
 
-func refusal(format string, args ...any) error {
+// Request asks for a drill.
+type Request struct {
+	// Service is the only one to move; empty for all.
+	Service string `json:",omitempty"`
+	Fence   bool
+	// Force starts the drill although the cluster has problems, or the releases of a server cannot be compared.
+	Force bool `json:",omitempty"`
+}
+
+// Refusal returns the error of a drill that has not begun.
+func Refusal(format string, args ...any) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: "the drill was not started: " + fmt.Sprintf(format, args...)}
 }
 
-// refuseSecond returns an error if the CIB records a drill that is still in progress.
-func refuseSecond(root *cib.Element) error {
+// RefuseSecond returns an error if the CIB records a drill that is still in progress.
+func RefuseSecond(root *cib.Element) error {
 	last := drill.Last(root)
 	if last.State == drill.InProgress {
-		return refusal("another drill is running on %s", last.Node)
+		return Refusal("another drill is running on %s", last.Node)
 	}
 	return nil
 }
 
 // checkedPlan checks that the standby nodes could take over, and plans a drill if the cluster has no problem or r.Force is set.
-func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, error) {
+func (c *Server) checkedPlan(ctx context.Context, r Request) (drill.Plan, error) {
 	c.CatchUp(ctx)
-	if err := refuseSecond(c.CIB().Root()); err != nil {
+	if err := RefuseSecond(c.CIB().Root()); err != nil {
 		return drill.Plan{}, err
 	}
 	options := drill.Options{Service: r.Service, Fence: r.Fence, Node: c.Node}
@@ -55,21 +65,21 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	doc := c.CIB()
 	plan, err := drill.Make(doc.Root(), time.Now(), options)
 	if r.Fence && !effective.Read(doc.Root(), time.Now()).Options().Fencing() {
-		return plan, refusal("fencing is disabled; leave out --fence")
+		return plan, Refusal("fencing is disabled; leave out --fence")
 	}
 	if err != nil {
-		return plan, refusal("%v", err)
+		return plan, Refusal("%v", err)
 	}
 	for _, round := range plan.Rounds {
 		if round.Fence && !canReset(doc, round.Node) {
-			return plan, refusal("no fence device can reset %s; leave out --fence", round.Node)
+			return plan, Refusal("no fence device can reset %s; leave out --fence", round.Node)
 		}
 	}
 	return plan, nil
 }
 
 // expectedScope returns the resources that a drill would concern. It refuses an unknown service before the slow checks run.
-func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Scope, error) {
+func (c *Server) expectedScope(r Request, options drill.Options) (catalog.Scope, error) {
 	if r.Service == "" {
 		return catalog.Scope{}, nil
 	}
@@ -79,11 +89,11 @@ func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Sco
 		return catalog.Scope{}, &api.Error{Code: api.CodeNoSuch, Message: err.Error()}
 	}
 	plan, _ := drill.Make(s.Source, s.Now, options) // checkedPlan reports the error, after the checks
-	return scopeOf(s, r, append(plan.Moves(), chosen.Parts[0].ID)), nil
+	return ScopeOf(s, r, append(plan.Moves(), chosen.Parts[0].ID)), nil
 }
 
-// scopeOf returns the resources whose problems matter to a drill. The zero Scope means all, as when a whole node is fenced.
-func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
+// ScopeOf returns the resources whose problems matter to a drill. The zero Scope means all, as when a whole node is fenced.
+func ScopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 	if r.Service == "" || r.Fence {
 		return catalog.Scope{}
 	}
@@ -91,7 +101,7 @@ func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
 }
 
 // refuseUnready runs the standby checks, and returns an error if the cluster has a problem, is busy, or cannot be checked.
-func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.Scope) error {
+func (c *Server) refuseUnready(ctx context.Context, r Request, scope catalog.Scope) error {
 	settled, settleErr := c.Backend.Settle(ctx, idleTimeout)
 	reports := c.Check(ctx)
 	known, err := c.Backend.Problems(ctx)
@@ -110,14 +120,14 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.
 		}
 	}
 	if blockers != nil {
-		return refusal("the cluster is not ready: %s; see \"crm health\"", strings.Join(blockers, "; "))
+		return Refusal("the cluster is not ready: %s; see \"crm health\"", strings.Join(blockers, "; "))
 	}
 	if settleErr == nil && !settled.Settled {
-		return refusal("the cluster is busy with %s; try again later", strings.Join(settled.Pending, ", "))
+		return Refusal("the cluster is busy with %s; try again later", strings.Join(settled.Pending, ", "))
 	}
 	for _, gap := range standby.Gaps(reports) {
 		if scope.Covers(gap.Resource) {
-			return refusal("cannot check %v", gap)
+			return Refusal("cannot check %v", gap)
 		}
 	}
 	return settleErr
