@@ -34,6 +34,7 @@ var metaAttributes = []resources.Parameter{
 		"stop_start", "stop_only", "stop_unexpected", "block"),
 	truth("notify", "false", "Whether all instances of a clone are notified when an instance starts, stops or is promoted"),
 	truth("ordered", "false", "Whether the instances of a clone start one after the other"),
+	truth("parallel", "false", "Neighbouring members of a group that have this attribute start and stop at the same time. It has no effect on a group's first member"),
 	number("priority", "0", "Priority of the resource; when not all resources can run, those with a higher priority keep running"),
 	truth("promotable", "false", "Whether instances of a clone can be promoted"),
 	number("promoted-max", "1", "Maximum number of promoted instances in the whole cluster"),

@@ -62,36 +62,61 @@ func (p *planner) orderGroup(r *status.Resource) {
 	if r.Kind != model.Group || !p.isOrdered(r) {
 		return
 	}
-	for i, c := range r.Children[1:] {
-		b := r.Children[i] // b is the member just before c
-		if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
-			p.stepOrPlaceholder(b, start, false) // its impossible start stops the later members
+	for i, c := range r.Children {
+		for _, before := range p.predecessors(r, i) {
+			p.orderMembers(r, before, c)
 		}
-		for _, v := range verbsOf(r) {
-			for _, x := range p.findAll(b, v) {
-				if v.up() {
-					p.relateWithMigration(x, p.stepOrPlaceholder(c, v, false), secondWaits|forcesSecond|blocksSecond)
-					continue
-				}
-				for _, y := range p.findAll(c, v) {
-					p.relateWithMigration(y, x, secondWaits|forcesFirst|blocksIfStuck|cancelsMigration)
-				}
+	}
+}
+
+// predecessors returns the positions of the members that a group's member directly follows. That is usually the previous one.
+// But neighbours with the meta attribute parallel do not wait for each other, unless one of them is the group's first member.
+func (p *planner) predecessors(group *status.Resource, position int) (positions []int) {
+	runsBesidePrevious := func(i int) bool {
+		isParallel := func(i int) bool { return cib.True(p.s.Resources[group.Children[i]].Meta["parallel"]) }
+		return i > 1 && isParallel(i) && isParallel(i-1)
+	}
+	for runsBesidePrevious(position) {
+		position--
+	}
+	for i := position - 1; i >= 0; i-- {
+		if positions = append(positions, i); !runsBesidePrevious(i) {
+			break
+		}
+	}
+	return positions
+}
+
+// orderMembers makes the member c of a group follow the one at a position.
+func (p *planner) orderMembers(group *status.Resource, position int, c status.ResID) {
+	b := group.Children[position]
+	if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
+		p.stepOrPlaceholder(b, start, false) // its impossible start stops the later members
+	}
+	for _, v := range verbsOf(group) {
+		for _, x := range p.findAll(b, v) {
+			if v.up() {
+				p.relateWithMigration(x, p.stepOrPlaceholder(c, v, false), secondWaits|forcesSecond|blocksSecond)
+				continue
+			}
+			for _, y := range p.findAll(c, v) {
+				p.relateWithMigration(y, x, secondWaits|forcesFirst|blocksIfStuck|cancelsMigration)
 			}
 		}
-		for _, x := range p.probesBeforeStop(c) {
-			if y := p.findAny(b, stop); y != noStep && (p.cloneOf(b) == nil || p.steps[x].node == p.steps[y].node) {
-				p.relate(x, y, secondWaits|bestEffort)
-			}
+	}
+	for _, x := range p.probesBeforeStop(c) {
+		if y := p.findAny(b, stop); y != noStep && (p.cloneOf(b) == nil || p.steps[x].node == p.steps[y].node) {
+			p.relate(x, y, secondWaits|bestEffort)
 		}
-		if p.s.Resources[b].IsActive() { // the rest of the loop handles a gap: b is down, but c may be running
-			continue
-		}
-		p.relateAll(p.findAll(c, stop), []stepID{p.findAny(b, start)}, secondWaits|blocksIfStuck|cancelsMigration)
-		for _, earlier := range slices.Backward(r.Children[:i]) { // the stops keep their order across members that are down
-			if p.s.Resources[earlier].IsActive() {
-				p.relateAll(p.findAll(c, stop), p.findAll(earlier, stop), secondWaits)
-				break
-			}
+	}
+	if p.s.Resources[b].IsActive() { // the rest handles a gap: b is down, but c may be running
+		return
+	}
+	p.relateAll(p.findAll(c, stop), []stepID{p.findAny(b, start)}, secondWaits|blocksIfStuck|cancelsMigration)
+	for _, earlier := range slices.Backward(group.Children[:position]) { // the stops keep their order across members that are down
+		if p.s.Resources[earlier].IsActive() {
+			p.relateAll(p.findAll(c, stop), p.findAll(earlier, stop), secondWaits)
+			break
 		}
 	}
 }
