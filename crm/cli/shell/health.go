@@ -23,6 +23,7 @@ import (
 	"systole/crm/readiness"
 	"systole/crm/service/standby"
 	"systole/crm/view/incident"
+	"systole/crm/view/lists"
 	"systole/crm/view/verdict"
 	"systole/resources/plaintext"
 )
@@ -41,8 +42,8 @@ type healthAnswer struct {
 
 	captions  map[string]string // the display text of each service, by its name
 	index     catalog.Index
-	notes     []string // remarks from --check
-	unchecked []string // NotChecked as it is printed, grouped by reason
+	notes     []string            // remarks from --check
+	unchecked []readiness.Finding // those of NotChecked
 }
 
 // healthTimeout limits the whole command, because Nagios kills a plugin after 10 s by default. checksTimeout limits
@@ -97,12 +98,10 @@ func (c *Call) awaitVerdict(ctx context.Context, mayWait bool) (verdict.Verdict,
 
 // answerOf adds to a verdict what was not checked.
 func answerOf(v verdict.Verdict, reports []standby.Report) healthAnswer {
-	a := healthAnswer{Verdict: v}
-	unchecked := standby.Unchecked(reports)
-	for _, f := range unchecked {
+	a := healthAnswer{Verdict: v, unchecked: standby.Unchecked(reports)}
+	for _, f := range a.unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	a.unchecked = append(byReason(unchecked), notSeenServing(v.Conditions, unchecked, len(v.Problems) == 0)...)
 	for _, service := range v.Conditions {
 		if reports != nil {
 			a.notes = append(a.notes, service.Notes...)
@@ -128,26 +127,37 @@ func notSeenServing(all []forecast.Conditions, listed []readiness.Finding, noPro
 	return lines
 }
 
-// byReason formats findings, with one line for all resources that a node skipped for the same reason.
-func byReason(findings []readiness.Finding) (lines []string) {
+// byMachine formats findings, with one line for each machine, which gives each reason once.
+func byMachine(findings []readiness.Finding, index catalog.Index) (lines []string) {
 	const shown = 3
-	for i, f := range findings {
-		isAlike := func(other readiness.Finding) bool {
-			return other.Node == f.Node && other.Check == f.Check && other.Detail == f.Detail
-		}
-		if slices.ContainsFunc(findings[:i], isAlike) {
-			continue
-		}
-		var resources []string
-		for _, other := range findings[i:] {
-			if isAlike(other) && other.Resource != "" {
-				resources = append(resources, other.Resource)
+	reasons := map[string][]string{}
+	for _, f := range findings {
+		var subjects []string
+		for _, other := range findings {
+			if other.Node == f.Node && other.Detail == f.Detail && other.Resource != "" {
+				subjects = append(subjects, familiarName(other.Resource, index))
+				if other.Check != f.Check { // the reason does not concern just one kind of check
+					f.Check = readiness.Validation
+				}
 			}
 		}
-		f.Resource = plaintext.Some(resources, shown)
-		lines = append(lines, f.String())
+		f.Resource = plaintext.Some(lists.SortedSet(subjects), shown)
+		if !slices.Contains(reasons[f.Node], f.String()) {
+			reasons[f.Node] = append(reasons[f.Node], f.String())
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(reasons)) {
+		lines = append(lines, strings.Join(reasons[node], "; "))
 	}
 	return lines
+}
+
+// familiarName returns the name of its service for a resource whose ID a template has derived from that, and otherwise the ID.
+func familiarName(resource string, index catalog.Index) string {
+	if service := index.NameOf(resource); strings.HasPrefix(resource, service+"-") {
+		return service
+	}
+	return resource
 }
 
 // describeFailover fills in a.captions, a.DisksEqual and a.Basis. Basis stays empty for a CIB file, and if no service can fail over.
@@ -239,8 +249,9 @@ func healthText(layout incident.Layout, a healthAnswer) string {
 	for _, mirror := range slices.Sorted(maps.Keys(a.DisksEqual)) {
 		text += layout.Wrap("", "The disks of the mirror "+mirror+" were last found equal at "+readiness.Moment(a.DisksEqual[mirror])+".")
 	}
-	if len(a.unchecked) > 0 {
-		text += layout.Fit("\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n")
+	unchecked := append(byMachine(a.unchecked, a.index), notSeenServing(a.Conditions, a.unchecked, len(a.Problems) == 0)...)
+	if len(unchecked) > 0 {
+		text += layout.Fit("\nNot checked:\n  " + strings.Join(unchecked, "\n  ") + "\n")
 	}
 	if len(a.notes) > 0 {
 		text += layout.Fit("\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n")

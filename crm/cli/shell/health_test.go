@@ -2,10 +2,12 @@ package shell
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"systole/crm/api/problem"
+	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/readiness"
 	"systole/crm/service/standby"
@@ -76,16 +78,17 @@ func TestOneReasonIsOneLine(t *testing.T) {
 		findings = append(findings, f.With(readiness.Unanswered, "a does not answer"))
 	}
 	got := judgeHealth(nil, forecast.Forecast{}, []standby.Report{{Node: "b", Findings: findings}})
-	if len(got.NotChecked) != 5 || len(got.unchecked) != 1 || got.unchecked[0] != "r1, r2, r3 and 2 more on b: a does not answer" {
-		t.Errorf("for programs: %q\nfor people: %q", got.NotChecked, got.unchecked)
+	lines := byMachine(got.unchecked, got.index)
+	if len(got.NotChecked) != 5 || len(lines) != 1 || lines[0] != "r1, r2, r3 and 2 more on b: a does not answer" {
+		t.Errorf("for programs: %q\nfor people: %q", got.NotChecked, lines)
 	}
 }
 
 func TestOldResultIsListedAndCounts(t *testing.T) {
 	passed := []readiness.Finding{{Key: readiness.Key{Resource: "web"}, Node: "b", Verdict: readiness.Passed}}
 	got := judgeHealth(nil, forecast.Forecast{}, []standby.Report{{Node: "b", Findings: passed, Old: passed}})
-	if got.State != verdict.OK || len(got.NotChecked) != 1 || !strings.HasPrefix(got.unchecked[0], "web on b: its check has not finished") {
-		t.Errorf("got %s with %q", got.State, got.unchecked)
+	if got.State != verdict.OK || len(got.NotChecked) != 1 || !strings.HasPrefix(got.NotChecked[0], "web on b: its check has not finished") {
+		t.Errorf("got %s with %q", got.State, got.NotChecked)
 	}
 }
 
@@ -104,4 +107,18 @@ func TestTableOnNarrowTerminal(t *testing.T) {
 
 func judgeHealth(open []problem.Problem, f forecast.Forecast, reports []standby.Report) healthAnswer {
 	return answerOf(standby.Rejudge(verdict.Of(f.Given(open)), reports), reports)
+}
+
+func TestUncheckedHasOneLineForEachMachine(t *testing.T) {
+	late := func(node, resource string, check readiness.Check, why string) readiness.Finding {
+		return readiness.Finding{Key: readiness.Key{Check: check, Resource: resource}, Node: node}.With(readiness.NotChecked, why)
+	}
+	got := byMachine([]readiness.Finding{
+		late("b", "web", readiness.Files, "it is slow"), late("b", "web", readiness.Versions, "it is slow"), late("a", "db", readiness.Files, "it is slow"),
+		late("b", "db", readiness.Validation, "it is slow"), late("b", "proxy", readiness.Validation, "it may need vip first"),
+	}, catalog.Index{})
+	want := []string{"the files of db on a: it is slow", "db, web on b: it is slow; proxy on b: it may need vip first"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

@@ -55,6 +55,8 @@ func Of(f forecast.Forecast) Verdict {
 		worst := v.Problems[0]
 		// A severity has the name of its state, in lower case.
 		v.State, v.Summary = State(strings.ToUpper(string(worst.Severity))), worst.Summary
+	} else if slices.ContainsFunc(f.Services, func(s forecast.Service) bool { return s.Cause.Reason == forecast.Unchecked }) {
+		v.Summary += " so far, but the standby checks have not finished"
 	}
 	return v
 }
