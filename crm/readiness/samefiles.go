@@ -93,6 +93,18 @@ func (c *Cluster) FileLists() (lists []FileList) {
 	return lists
 }
 
+// FileListsOf returns the lists of a resource and of all that it contains; false if there is no such resource.
+func (c *Cluster) FileListsOf(id string) (_ []FileList, exists bool) {
+	isIt := func(r status.Resource) bool { return r.BaseID == id && !r.Orphan }
+	return lists.Filter(c.FileLists(), func(l FileList) bool {
+		outer := l.index
+		for outer != status.NoRes && !isIt(c.s.Resources[outer]) {
+			outer = c.s.Resources[outer].Parent
+		}
+		return outer != status.NoRes
+	}), slices.ContainsFunc(c.s.Resources, isIt)
+}
+
 // nodesToCompare returns the nodes that may run r. If r has the parameter [resources.InPlaceOf], it adds the named resource's nodes.
 func (c *Cluster) nodesToCompare(r *status.Resource) []string {
 	nodes := c.nodesFor(r)

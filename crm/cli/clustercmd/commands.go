@@ -28,12 +28,12 @@ func Commands() []*shell.Command {
 			Long: "An address without a node name applies to this node. The command refuses to remove a link if a node would be isolated as a result.", Example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
 		{Name: "address", Args: "[NODE=]ADDRESS[,ADDRESS…]…", Short: "Update the node addresses stored on this node, while systoled is stopped", Min: 1, Max: 32 * 4, Run: clusterAddress,
 			Long: "The given addresses replace all previous addresses of the named nodes. An address without a node name applies to this node.", Example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
-		{Name: "diff", Args: "[--from NODE] [--to NODE] [PATH…]", Short: "Show how files differ between the nodes", Max: -1,
+		{Name: "diff", Args: "[--from NODE] [--to NODE] [--resource RESOURCE | PATH…]", Short: "Show how files differ between the nodes", Max: -1,
 			Flags: clusterDiffFlags, Shows: shell.Shows(clusterDiff, printFileComparisons),
 			Long: "Without paths, the command compares the files that agents name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"The exit status is 1 if files differ, and 69 if a node could not be compared."},
-		{Name: "copy", Args: "[--from NODE] [--to NODE] [--yes] [PATH…]", Short: "Copy files to other nodes, keeping the old versions", Max: -1,
+		{Name: "copy", Args: "[--from NODE] [--to NODE] [--yes] [--resource RESOURCE | PATH…]", Short: "Copy files to other nodes, keeping the old versions", Max: -1,
 			Flags: clusterCopyFlags, Run: clusterCopy, Example: "crm cluster copy\ncrm cluster copy --from a --to b /etc/apache2",
 			Long: "Without paths, the command copies the files that agents and units name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +

@@ -20,6 +20,7 @@ import (
 func clusterDiffFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", "the source `NODE` (default: this node)")
 	fs.String("to", "", "the only target `NODE` (default: the others)")
+	fs.String("resource", "", "only the files of this `RESOURCE` or group")
 }
 
 func clusterCopyFlags(fs *pflag.FlagSet) {
@@ -51,6 +52,7 @@ func compareFiles(
 ) ([]samefiles.Comparison, error) {
 	r.From, _ = c.Flags.GetString("from")
 	r.To, _ = c.Flags.GetString("to")
+	r.Resource, _ = c.Flags.GetString("resource")
 	for _, arg := range c.Args {
 		if arg == "" { // an unset variable must not stand for the working directory
 			return nil, c.ExtraArgError(arg)

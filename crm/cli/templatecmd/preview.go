@@ -181,7 +181,7 @@ func (s *session) parser(ctx context.Context, site template.Site) func(string) (
 
 func descriptions(steps []template.Step) (all []string) {
 	for _, step := range steps {
-		all = append(all, step.What)
+		all = append(all, step.Description())
 	}
 	return all
 }

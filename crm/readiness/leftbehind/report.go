@@ -21,7 +21,7 @@ type Report struct {
 	// HostNamed are the directories on the shared storage whose names contain this machine's host name.
 	HostNamed []string `json:"host_named,omitempty"`
 	Twins     []Twin   `json:"twins,omitempty"`
-	// Config are the directories in /etc that have the name of a unit or of its account.
+	// Config are the directories in /etc that have the name of a unit or of its account, unless it is a well-known server.
 	Config []string `json:"config,omitempty"`
 	// Partial reports that the search has reached its limit.
 	Partial bool `json:"partial,omitempty"`

@@ -23,6 +23,9 @@ type Dir struct {
 	Files   int    `json:"files"`
 	Bytes   int64  `json:"bytes"`   // the space that its files take on the disk
 	Partial bool   `json:"partial"` // the survey ran out of time, so there is more
+	// BusyBytes is the part of Bytes in files that have just changed. SurveyTime is how long it took to look at all files.
+	BusyBytes  int64         `json:"busy_bytes,omitempty"`
+	SurveyTime time.Duration `json:"survey_time,omitempty"`
 	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
 	Users  []string `json:"users"`
 	Groups []string `json:"groups"`
@@ -33,6 +36,8 @@ type Dir struct {
 const (
 	surveyTimeout = 5 * time.Second // for all directories together
 	maxLinks      = 16
+	// busyWithin is how recently a file must have changed to be expected to change again during a copy.
+	busyWithin = 30 * time.Second
 )
 
 func dirs(paths []string) map[string]Dir {
@@ -46,7 +51,10 @@ func dirs(paths []string) map[string]Dir {
 		case real != path:
 			all[path] = Dir{Blocker: "leads to " + real + " by a symbolic link; specify that directory"}
 		default:
-			all[path] = surveyDir(path, time.Now().Add(surveyTimeout/time.Duration(len(paths))))
+			began := time.Now()
+			dir := surveyDir(path, began.Add(surveyTimeout/time.Duration(len(paths))))
+			dir.SurveyTime = time.Since(began)
+			all[path] = dir
 		}
 	}
 	return all
@@ -117,7 +125,11 @@ func (s *dirSurvey) count(st unix.Statx_t) {
 		s.counted[st.Ino] = true
 	}
 	s.Files++
-	s.Bytes += int64(min(st.Size, st.Blocks*512)) // a sparse file counts only with its allocated blocks
+	size := int64(min(st.Size, st.Blocks*512)) // a sparse file counts only with its allocated blocks
+	s.Bytes += size
+	if time.Since(time.Unix(st.Ctime.Sec, 0)) < busyWithin {
+		s.BusyBytes += size
+	}
 }
 
 func (s *dirSurvey) noteLink(path string) {

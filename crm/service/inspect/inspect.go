@@ -180,6 +180,9 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	for _, real := range m.Services {
 		for i := range real {
 			real[i].HTTPPorts = httpPorts(ctx, real[i])
+			if q.Writes != nil && len(q.Dirs) == 0 { // only the suggestion of dirs= needs them
+				real[i].DocumentRoots = documentRoots(ctx, real[i])
+			}
 		}
 	}
 	m.Dirs = dirs(q.Dirs)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -245,4 +246,20 @@ func httpPorts(ctx context.Context, s Service) (ports []uint16) {
 		}
 	}
 	return lists.SortedSet(ports)
+}
+
+// documentRoots returns the existing directories from which a web server serves pages. They are only suggested, so it ignores errors.
+func documentRoots(ctx context.Context, s Service) (dirs []string) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	for _, w := range webServers([]Service{s}, nil) {
+		server, _ := usage.Machine{Cache: new(usage.Cache)}.Open(ctx, w)
+		roots, _ := server.DocumentRoots(ctx)
+		for _, root := range roots {
+			if real, err := filepath.EvalSymlinks(root); err == nil {
+				dirs = append(dirs, real)
+			}
+		}
+	}
+	return lists.SortedSet(dirs)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"systole/agents/support/footprint"
 	"systole/agents/systemd"
@@ -28,6 +29,10 @@ type Service struct {
 	Programs []string `json:"programs,omitempty"`
 	// HTTPPorts are the ports at which a web server has a site. It may lack 80 and 443. Releases up to 1.5.0 report none.
 	HTTPPorts []uint16 `json:"http_ports,omitempty"`
+	// StartTime is how long its last start took; zero if that is not known.
+	StartTime time.Duration `json:"start_time,omitempty"`
+	// DocumentRoots are the directories with a web server's pages, without symbolic links. Releases up to 1.5.0 report none.
+	DocumentRoots []string `json:"document_roots,omitempty"`
 
 	after []string // the units that must start before this one
 }
@@ -77,7 +82,9 @@ func inStartOrder(remaining []Service) (ordered []Service) {
 
 // describe completes s from systemctl show. It also returns the sockets that activate s, or the service of a socket.
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
-	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After,ExecStart", "--", s.Name)
+	const properties = "Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After,ExecStart," +
+		"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property="+properties, "--", s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +95,11 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 		return append([]Service{s}, rest...), err
 	}
 	s.after = list("After")
+	moment := func(property string) time.Duration {
+		sinceBoot, _ := time.ParseDuration(lastValue(shown, property+"TimestampMonotonic") + "us") // a socket may have none
+		return sinceBoot
+	}
+	s.StartTime = max(0, moment("ActiveEnter")-moment("InactiveExit"))
 	s.Users = list("User")
 	s.Groups = append(list("Group"), list("SupplementaryGroups")...)
 	pid, _ := strconv.Atoi(lastValue(shown, "MainPID"))

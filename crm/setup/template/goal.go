@@ -129,7 +129,7 @@ func (t *Template) change(given form.Answers, c Cluster) (form.Answers, []form.C
 	var refusals []error
 	for _, v := range form.Settable(t.Variables()) {
 		oldValue, newValue := stored[v.Name], wanted[v.Name]
-		if oldValue == newValue || newValue == "" {
+		if oldValue == newValue || newValue == "" || v.Update == form.ForOneRun { // such a value only follows a machine's new name
 			continue
 		}
 		origin := "was " + cmp.Or(oldValue, "not used")

@@ -52,9 +52,21 @@ func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
 	p.enableWatchdog(m)
 	p.SaveAnswers(m)
 	if p.needsAttribute(m) {
-		what := "let the cluster use " + m.Node + " for the " + p.Noun()
-		p.Add(m.Node, Step{What: what, Action: SetAttribute(m.Node, p.Attribute, "prepared")})
+		p.Add(m.Node, p.admission(m.Node))
 	}
+}
+
+func (p *Planner) admission(node string) Step {
+	return Step{What: "let the cluster use " + node + " for the " + p.Noun(), Action: SetAttribute(node, p.Attribute, "prepared")}
+}
+
+// AddBeforeAdmission adds a step to those of [Planner.PrepareMachines], before the one that lets the cluster use the machine.
+func (p *Planner) AddBeforeAdmission(node string, s Step) {
+	at := slices.IndexFunc(p.Steps[node], p.admission(node).Equal)
+	if at < 0 {
+		at = len(p.Steps[node])
+	}
+	p.Steps[node] = slices.Insert(p.Steps[node], at, s)
 }
 
 // LacksWatchdog reports whether a machine does not feed the watchdog on which the site's fencing relies.
@@ -129,14 +141,15 @@ func (p *Planner) copyFromPeer(m inspect.Machine) {
 	if edited && p.Template.SavedAnswers(peer)[storageVariable] == p.Storage.Text {
 		paths = append(paths, mirror)
 	}
-	if len(paths) == 0 {
-		return
+	if len(paths) > 0 {
+		list := strings.Join(paths, " ")
+		p.Add(m.Node, CopyStep("copy from "+peer.Node+": "+list, peer.Node, m.Node, list))
 	}
-	list := strings.Join(paths, " ")
-	p.Add(m.Node, Step{
-		What:   "copy from " + peer.Node + ": " + list,
-		Script: "set -f; crm cluster copy --yes --from " + peer.Node + " --to " + m.Node + " " + list,
-	})
+}
+
+// CopyStep returns the step that runs crm cluster copy with some further arguments.
+func CopyStep(what, from, to, arguments string) Step {
+	return Step{What: what, Script: "set -f; crm cluster copy --yes --from " + from + " --to " + to + " " + arguments}
 }
 
 // testBMC adds a step that queries the peer's BMC, so that a wrong address is found before the answers are saved.

@@ -2,7 +2,9 @@ package template
 
 import (
 	"reflect"
+	"time"
 
+	"systole/crm/api/problem"
 	"systole/crm/setup/template/datastep"
 )
 
@@ -18,11 +20,35 @@ type Step struct {
 	Action datastep.Action
 	// Archive names a WordPress archive that must be unpacked before Action runs.
 	Archive string
+	// Downtime is an estimate of how long a service is down, if this step stops it. It is only shown, and may be zero.
+	Downtime Downtime
 
 	_ [0]func() // forbids ==, which would panic on an action that has a list
 }
 
-func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
+// Downtime is the estimated length of an interruption.
+type Downtime struct {
+	Length time.Duration
+	// IsMinimum is true if there are more files than could be counted.
+	IsMinimum bool
+}
+
+func (s Step) Equal(other Step) bool {
+	s.Downtime = other.Downtime // each inspection gives another
+	return reflect.DeepEqual(s, other)
+}
+
+// Description returns the step's line in a plan.
+func (s Step) Description() string {
+	if s.Downtime.Length == 0 {
+		return s.What
+	}
+	estimate := "about "
+	if s.Downtime.IsMinimum {
+		estimate = "more than "
+	}
+	return s.What + " (the service is down for " + estimate + problem.Length(s.Downtime.Length.Round(time.Second)) + ")"
+}
 
 // NeedsConsent reports whether the step formats a disk, or decides whose files become the service's data.
 func (s Step) NeedsConsent() bool {

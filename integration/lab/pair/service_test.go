@@ -137,7 +137,7 @@ func TestServices(t *testing.T) {
 	version := s.run(s.a, "cibadmin --query | grep -om1 ' epoch=\"[0-9]*' | tr -dc 0-9")
 	s.follow("Back to one machine", 0, "")
 	stop()
-	s.refused(s.a, "crm configure rollback "+version, "would mount /etc/postgresql and /var/lib/postgresql")
+	s.refused(s.a, "crm configure rollback "+version, "would mount /var/lib/postgresql")
 	for _, n := range []*lab.Node{s.a, s.b} { // both halves of the mirror have the new name
 		s.kept(n, "mkdir /run/half; mount -t ext4 -o ro /dev/ubdb /run/half; cd /run/half\n"+
 			"test -d returned-to-a/var/lib/postgresql/15; test ! -e files; cd /; umount /run/half")

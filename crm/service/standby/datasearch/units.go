@@ -15,6 +15,7 @@ import (
 	"systole/crm/readiness/leftbehind"
 	"systole/crm/service/standby/samefiles"
 	"systole/crm/view/lists"
+	"systole/resources/servers"
 )
 
 // This file collects facts about systemd units from systemd, their processes and their configuration. A neighbour is a running
@@ -68,7 +69,9 @@ func (m *machine) targets(ctx context.Context) (all []*target, _ error) {
 			w.ServedUsers = slices.DeleteFunc(w.ServedUsers, w.NeighbourUses)
 			w.RecentRunsStart = systemd.RunsSince(journal, def.Unit)
 			svc.writers = append(svc.writers, w)
-			svc.report.Config = lists.SortedSet(append(svc.report.Config, m.configDirs(m.namesOf(def.Unit, w.Unit))...))
+			if known, _ := servers.Lookup(def.Unit); known.Config == nil { // otherwise its files are compared, and need not move
+				svc.report.Config = lists.SortedSet(append(svc.report.Config, m.configDirs(m.namesOf(def.Unit, w.Unit))...))
+			}
 			for _, dir := range m.stateDirectories(def) {
 				svc.declared = append(svc.declared, leftbehind.Trace{Unit: w.Name, Node: m.Node, Dir: dir, File: dir})
 			}

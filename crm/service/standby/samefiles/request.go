@@ -20,6 +20,8 @@ type Request struct {
 	To string
 	// Paths are absolute paths or patterns; by default those of same-files.
 	Paths []string
+	// Resource restricts the default paths to those of one resource or group. With To, it does not matter where that may run.
+	Resource string `json:",omitempty"`
 	// Display is true for "diff" and false for "copy". It adds the differing lines, and covers resources that cannot run on From.
 	Display bool
 }
@@ -28,6 +30,30 @@ type pairing struct{ from, to string }
 
 func (p pairing) compare(q pairing) int {
 	return cmp.Or(strings.Compare(p.from, q.from), strings.Compare(p.to, q.to))
+}
+
+// isForAllFiles reports whether the user has left it to the cluster which files are compared.
+func (r Request) isForAllFiles() bool { return len(r.Paths) == 0 && r.Resource == "" }
+
+// fileLists returns the configured lists that the request concerns.
+func (r Request) fileLists(c *readiness.Cluster) ([]readiness.FileList, error) {
+	if r.Resource == "" {
+		return c.FileLists(), nil
+	}
+	if len(r.Paths) > 0 {
+		return nil, usageError("name either a resource or paths, but not both")
+	}
+	lists, exists := c.FileListsOf(r.Resource)
+	if !exists {
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("there is no resource %q", r.Resource)}
+	}
+	if r.To != "" { // a new machine needs the files before it may run the resource
+		lists = append(lists, readiness.FileList{}) // a resource without files is no error
+		for i := range lists {
+			lists[i].Nodes = []string{r.From, r.To}
+		}
+	}
+	return lists, nil
 }
 
 // pairings returns the patterns for each pair of nodes. workers are the members except witnesses.

@@ -211,7 +211,11 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 			return nil, usageError("%v", err)
 		}
 	}
-	scopes, err := r.pairings(config.FileLists(), s.Workers())
+	fileLists, err := r.fileLists(config)
+	if err != nil {
+		return nil, err
+	}
+	scopes, err := r.pairings(fileLists, s.Workers())
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +226,7 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 		}
 		if r.Display {
 			s.addLines(ctx, c)
-		} else if len(r.Paths) == 0 && len(c.Differences) > 0 { // a copy follows: do not mix the files of two package versions
+		} else if r.isForAllFiles() && len(c.Differences) > 0 { // a copy follows: do not mix the files of two package versions
 			if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
 				c.Error = skew + "; finish the upgrade first, or name the paths to copy"
 			}

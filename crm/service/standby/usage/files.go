@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/readiness"
@@ -20,14 +21,41 @@ import (
 var unreadPackageFiles = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
 
 // perMachine are the files of which each machine has its own.
-var perMachine = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
+var perMachine = []string{
+	"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/fstab", "/etc/mtab", "/etc/localtime", "/etc/os-release",
+	"/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/krb5.keytab", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*",
+}
 
-// Files returns patterns for the files that must be identical on all nodes: those of the unit, and the certificates and keys that
-// the configuration names.
+// maxNamedDepth bounds the chain of files in /etc that name each other, outside a server's own directories.
+const maxNamedDepth = 3
+
+// Files returns patterns for the files that must be identical on all nodes: those of the unit, and the certificates, keys and
+// further files in /etc that the configuration names.
 func (s Server) Files(ctx context.Context) ([]string, error) {
 	c, err := s.configuration(ctx)
-	secrets := lists.Filter(c.paths, func(path string) bool { return s.isCertificateOrKey(path) && !readiness.Covers(perMachine, path) })
-	return lists.SortedSet(slices.Concat(c.unitFiles, slices.DeleteFunc(withTargets(secrets), isInvalidPattern))), err
+	named := lists.Filter(c.paths, func(path string) bool {
+		return s.isCertificateOrKey(path) && !readiness.Covers(perMachine, path) || s.isNamedSetting(path)
+	})
+	for _, path := range slices.Clone(named) {
+		if s.statPrerequisite(path+".db") != nil { // Postfix reads the compiled form of the table that it names
+			named = append(named, path+".db")
+		}
+	}
+	return lists.SortedSet(slices.Concat(c.unitFiles, slices.DeleteFunc(withTargets(named), isInvalidPattern))), err
+}
+
+// isNamedSetting reports whether a path in a configuration is a further part of it in /etc, such as a list of passwords or an
+// included file. A pattern counts only if it is confined to a directory of its own.
+func (s Server) isNamedSetting(path string) bool {
+	isElsewhere := readiness.Covers(s.Config, path) || readiness.Covers(perMachine, path) || !mayBeOwnPEM(path) || isOutput(path)
+	if !readiness.Within(path, "/etc") || readiness.Within(path, "/etc/systemd", "/etc/systole") || isElsewhere {
+		return false
+	}
+	if dir, name := filepath.Split(path); strings.Contains(name, "*") {
+		return dir != "/etc/" && mayHaveOwnCertificates(filepath.Dir(path)) && s.statPrerequisite(filepath.Dir(path)) != nil
+	}
+	info := s.statPrerequisite(path)
+	return info != nil && info.Mode().IsRegular() && !isPackagePath(samefiles.Resolve(path))
 }
 
 // withTargets adds where the symbolic links among some paths lead.
@@ -117,17 +145,22 @@ func (s Server) configuration(ctx context.Context) (c configuration, err error) 
 		scope.MountPoints = append(scope.MountPoints, samefiles.Resolve(dir))
 	}
 	paths := slices.Concat(s.unit.Commands, s.unit.Places)
-	for _, text := range samefiles.ReadConfiguration(ctx, scope) {
-		if text.Unused {
-			continue
-		}
-		c.edited = later(c.edited, text.Modified)
-		c.files, paths = append(c.files, text.Path), append(paths, pathsIn(text.Contents)...)
-	}
 	for _, f := range s.movedConfiguration(ctx) {
 		c.files, c.moved = append(c.files, f.path), append(c.moved, pathsIn([]byte(f.text))...)
 	}
 	paths = append(paths, c.moved...)
+	for range maxNamedDepth {
+		for _, text := range samefiles.ReadConfiguration(ctx, scope) {
+			if !text.Unused {
+				c.edited = later(c.edited, text.Modified)
+				c.files, paths = append(c.files, text.Path), append(paths, pathsIn(text.Contents)...)
+			}
+		}
+		scope.Patterns = lists.Filter(lists.SortedSet(paths), func(path string) bool {
+			return !slices.Contains(config, path) && isIncluded(path) && s.isNamedSetting(path)
+		})
+		config = append(config, scope.Patterns...)
+	}
 	for _, dir := range lists.SortedSet(paths) {
 		paths = append(paths, s.certificatesIn(dir)...)
 	}
@@ -138,6 +171,11 @@ func (s Server) configuration(ctx context.Context) (c configuration, err error) 
 		}
 	}
 	return c, ctx.Err()
+}
+
+// isIncluded guesses whether a file that a configuration names is in the same language. Others, such as a list of passwords, have no paths.
+func isIncluded(path string) bool {
+	return strings.Contains(path, "*") || slices.Contains([]string{".conf", ".cnf", ".cfg", ".ini", ".inc"}, filepath.Ext(path))
 }
 
 // pathsIn returns the absolute paths in a configuration file. It skips a script, which may create the paths that it names.

@@ -71,7 +71,7 @@ func TestNewSetupAfterARemoval(t *testing.T) {
 
 func TestKilledDropIsFinishedWithoutASecondCopy(t *testing.T) {
 	s := newStory(t, serviceKind.script(twoDirs))
-	s.killsAt = "leave postgresql@15-main, postgresql to the cluster" // directly after the commit
+	s.killsAt = "let pg start again" // directly after the commit
 	s.has("the first run", s.plays(serviceKind.on("a", oneDir)), "copy /srv/share back to a", "interrupted")
 	second := s.succeeds(serviceKind.on("a", ""))
 	s.has("the second run", second, "rename /srv/share")
@@ -82,7 +82,7 @@ func TestKilledDropIsFinishedWithoutASecondCopy(t *testing.T) {
 func TestKilledUpdateIsReversed(t *testing.T) {
 	killed := func(from, to string) *story {
 		s := newStory(t, serviceKind.script(from))
-		s.killsAt = "leave postgresql@15-main, postgresql to the cluster"
+		s.killsAt = "let pg start again"
 		s.has("the first run", s.plays(serviceKind.on("a", to)), "interrupted")
 		return s
 	}

@@ -181,7 +181,7 @@ func TestKilledUpdateIsResumed(t *testing.T) {
 	for meta, want := range map[string]string{
 		"target-role=Stopped":                      nothingToDo, // the owner's stop
 		"target-role=Started template-paused=true": nothingToDo,
-		"target-role=Stopped template-paused=true": "make sure that no earlier update has left pg stopped",
+		"target-role=Stopped template-paused=true": "let pg start again",
 	} {
 		s := newStory(t, serviceKind.script(""))
 		s.plays(fmt.Sprintf(`edit "%s" "%[1]s meta %s"`, mount, meta))
@@ -244,7 +244,7 @@ func TestInterruptedSetupIsFinished(t *testing.T) {
 // makesDataOnce checks that the commands with some output have formatted so many disks, and filled one.
 func (s *story) makesDataOnce(output string, disks int) {
 	s.t.Helper()
-	fills := strings.Count(output, "to the storage\n") + strings.Count(output, "create the database")
+	fills := strings.Count(output, "and copy the last changes\n") + strings.Count(output, "create the database")
 	if formats := strings.Count(output, "- format the blank disk"); formats != disks || fills != 1 {
 		s.t.Errorf("%d disks are formatted, and the data is made %d times:\n%s", formats, fills, output)
 	}

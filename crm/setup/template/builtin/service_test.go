@@ -212,7 +212,7 @@ func TestServiceFindsDirs(t *testing.T) {
 	c := postgresPair()
 	c.Machines[0].Files["/etc/postgresql"] = inspect.File{Path: "/etc/postgresql"}
 	site, _, err := planned(c, pg)
-	if err != nil || !strings.Contains(site.Answers.Text, "dirs=/etc/postgresql,"+pgData+"\n") {
+	if err != nil || !strings.Contains(site.Answers.Text, "dirs="+pgData+"\n") {
 		t.Errorf("a database: %v\n%s", err, site.Answers.Text)
 	}
 	c.Machines[0].Writes.Config = []string{"/etc/app"}
@@ -220,6 +220,18 @@ func TestServiceFindsDirs(t *testing.T) {
 	c.Machines[0].Writes.Guesses = []leftbehind.Trace{{Unit: "app", Node: "a", Dir: "/dumps", File: "/dumps/all"}}
 	if _, _, err = planned(c, "service name=app units=app"); !strings.Contains(fmt.Sprint(err), "dirs=/etc/app,/srv/app ") {
 		t.Errorf("an application: %v", err)
+	}
+	a := &c.Machines[0]
+	a.Writes = inspect.Writes{}
+	a.Files["/var/www"], a.Files["/var/lib/mysql"] = inspect.File{Path: "/var/www"}, inspect.File{Path: "/var/lib/mysql"}
+	for roots, want := range map[string]string{
+		"/var/www/shop /srv/blog /usr/share/phpmyadmin": "dirs=/srv/blog,/var/lib/mysql,/var/www ",
+		"": "dirs=/var/lib/mysql ", // a proxy
+	} {
+		a.Services["apache2"] = []inspect.Service{{Name: "apache2", DocumentRoots: strings.Fields(roots)}}
+		if _, _, err = planned(c, "service name=web units=mariadb,apache2"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a web server with %q: %v", roots, err)
+		}
 	}
 }
 

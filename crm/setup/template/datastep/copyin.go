@@ -19,7 +19,7 @@ type CopyIn struct {
 }
 
 func (c CopyIn) Run(ctx context.Context, h Host) error {
-	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.copyOrDiscard)
+	return c.Service.locked(ctx, h, c.Service.checkMounted, c.Service.checkLocal(c.Dirs), c.copyOrDiscard)
 }
 
 // copyOrDiscard copies the directories. After a failure it removes the partial copy, which may have filled the storage.
@@ -33,32 +33,35 @@ func (c CopyIn) copyOrDiscard(ctx context.Context, h Host) error {
 }
 
 // checkLocal fails if a directory is already mounted from the storage, because it would be copied onto itself.
-func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
-	dir, err := h.firstMounted(ctx, c.Dirs...)
-	if dir == "" {
-		return err
+func (s Service) checkLocal(dirs []string) operation {
+	return func(ctx context.Context, h Host) error {
+		dir, err := h.firstMounted(ctx, dirs...)
+		if dir == "" {
+			return err
+		}
+		return fmt.Errorf("%s is on the storage by now", dir)
 	}
-	return fmt.Errorf("%s is on the storage by now", dir)
 }
 
-// copyAll runs cp --archive. The explicit --preserve=xattr makes a lost extended attribute an error.
-func copyAll(args ...string) operation {
-	return program(append([]string{"cp", "--archive", "--preserve=xattr"}, args...)...)
-}
-
-// copyIn copies dirs to incomingDir, and then renames each into filesDir, so that no partial copy is ever in use.
-func (s Service) copyIn(dirs []string) operation {
-	incoming := s.onStorage(incomingDir)
-	ops := []operation{whileUnchanged(dirs,
-		removeTree(incoming),
-		s.makeDirs,
-		copyAll(slices.Concat([]string{"--parents"}, dirs, []string{incoming})...), // one cp keeps all hard links
-	)}
+// inward returns the copy of local directories to incomingDir.
+func (s Service) inward(h Host, dirs []string) transfer {
+	t := transfer{copyOf: map[string]string{}, stampFile: h.systemPath("run", "systole-"+s.Attribute+".in")}
 	for _, dir := range dirs {
-		ops = append(ops, s.putInPlace(dir))
+		t.copyOf[dir] = s.onStorage(incomingDir, dir)
 	}
-	ops = append(ops, removeTree(incoming), syncOp(s.Storage.Mount))
-	return func(ctx context.Context, h Host) error { return h.inOrder(ctx, ops...) }
+	t.commands = [][]string{slices.Concat([]string{"--parents"}, dirs, []string{s.onStorage(incomingDir)})} // one cp keeps all hard links
+	return t
+}
+
+// copyIn completes the copy of dirs in incomingDir, and then renames each into filesDir, so that no partial copy is ever in use.
+func (s Service) copyIn(dirs []string) operation {
+	return func(ctx context.Context, h Host) error {
+		ops := []operation{whileUnchanged(dirs, s.makeDirs, s.inward(h, dirs).secondPass)}
+		for _, dir := range dirs {
+			ops = append(ops, s.putInPlace(dir))
+		}
+		return h.inOrder(ctx, append(ops, removeTree(s.onStorage(incomingDir)), syncOp(s.Storage.Mount))...)
+	}
 }
 
 func syncOp(dir string) operation {
@@ -66,10 +69,7 @@ func syncOp(dir string) operation {
 }
 
 func (s Service) makeDirs(context.Context, Host) error {
-	if err := os.Mkdir(s.onStorage(incomingDir), 0o700); err != nil {
-		return err
-	}
-	return os.MkdirAll(s.onStorage(filesDir), 0o700)
+	return errors.Join(os.MkdirAll(s.onStorage(incomingDir), 0o700), os.MkdirAll(s.onStorage(filesDir), 0o700))
 }
 
 // whileUnchanged runs ops, and fails if anything may have written to the directories meanwhile.

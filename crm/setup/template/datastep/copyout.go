@@ -12,51 +12,64 @@ import (
 
 // This file copies directories from a service's storage back to this machine. The storage is only read.
 
-// tempCopyOf returns where the copy of a directory is kept until all copies are complete.
-func tempCopyOf(dir string) string { return dir + ".systole-new" }
+// tempDirOf returns the private directory in which the copy of a directory is kept until all copies are complete.
+func tempDirOf(dir string) string { return dir + ".systole-new" }
 
-func removeTempCopies(dirs []string) operation {
-	return func(ctx context.Context, h Host) (err error) {
+func tempCopyOf(dir string) string { return filepath.Join(tempDirOf(dir), "files") }
+
+func makeTempCopies(dirs []string) operation {
+	return func(context.Context, Host) (err error) {
 		for _, dir := range dirs {
-			err = errors.Join(err, removeTree(tempCopyOf(dir))(ctx, h))
+			err = errors.Join(err, os.MkdirAll(tempDirOf(dir), 0o700))
 		}
 		return err
 	}
 }
 
-// CheckRoom fails unless this machine has room for a [CopyOut]. The service may still be running.
-type CheckRoom struct {
-	Service Service
-	Dirs    []string
-}
-
-func (c CheckRoom) Run(ctx context.Context, h Host) error {
-	return c.Service.locked(ctx, h, c.Service.checkMounted, removeTempCopies(c.Dirs), c.compare)
-}
-
-// compare adds up the directories' sizes for each local file system, and fails if one has less free space.
-func (c CheckRoom) compare(ctx context.Context, _ Host) error {
-	needed := map[string]uint64{} // by mount point
-	for _, dir := range c.Dirs {
-		parent := filepath.Dir(dir)
-		if err := os.MkdirAll(parent, 0o755); err != nil {
-			return err
+func removeTempCopies(dirs []string) operation {
+	return func(ctx context.Context, h Host) (err error) {
+		for _, dir := range dirs {
+			err = errors.Join(err, removeTree(tempDirOf(dir))(ctx, h))
 		}
-		size, err := diskUsage(ctx, c.Service.onStorage(filesDir, dir))
-		if err != nil {
-			return err
-		}
-		mountPoint, free, err := fileSystemOf(parent)
-		if err != nil {
-			return err
-		}
-		needed[mountPoint] += size
-		if needed[mountPoint] > free {
-			return fmt.Errorf("%s has %d MiB free, but needs %d MiB\n"+
-				"make room there, or use --remove with --keep-storage", mountPoint, free>>20, needed[mountPoint]>>20+1)
-		}
+		return err
 	}
-	return nil
+}
+
+// outward returns the copy of directories on the storage to their temporary places on this machine.
+func (s Service) outward(h Host, dirs []string) transfer {
+	t := transfer{copyOf: map[string]string{}, stampFile: h.systemPath("run", "systole-"+s.Attribute+".out")}
+	for _, dir := range dirs {
+		t.copyOf[s.onStorage(filesDir, dir)] = tempCopyOf(dir)
+		t.commands = append(t.commands, []string{"-T", s.onStorage(filesDir, dir), tempCopyOf(dir)})
+	}
+	return t
+}
+
+// checkRoom adds up the directories' sizes for each local file system, and fails if one has less free space.
+func (s Service) checkRoom(dirs []string) operation {
+	return func(ctx context.Context, _ Host) error {
+		needed := map[string]uint64{} // by mount point
+		for _, dir := range dirs {
+			parent := filepath.Dir(dir)
+			if err := os.MkdirAll(parent, 0o755); err != nil {
+				return err
+			}
+			size, err := diskUsage(ctx, s.onStorage(filesDir, dir))
+			if err != nil {
+				return err
+			}
+			mountPoint, free, err := fileSystemOf(parent)
+			if err != nil {
+				return err
+			}
+			needed[mountPoint] += size
+			if needed[mountPoint] > free {
+				return fmt.Errorf("%s has %d MiB free, but needs %d MiB\n"+
+					"make room there, or use --remove with --keep-storage", mountPoint, free>>20, needed[mountPoint]>>20+1)
+			}
+		}
+		return nil
+	}
 }
 
 // fileSystemOf returns where the file system of a directory is mounted, and the bytes that any user may still fill.
@@ -89,11 +102,7 @@ func (c CopyOut) Run(ctx context.Context, h Host) error {
 }
 
 func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
-	ops := []operation{removeTempCopies(c.Dirs)} // cp would merge into leftovers
-	for _, dir := range c.Dirs {
-		copied := tempCopyOf(dir)
-		ops = append(ops, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncOp(copied))
-	}
+	ops := []operation{makeTempCopies(c.Dirs), c.Service.outward(h, c.Dirs).secondPass}
 	// Check again: if the service has moved to the other machine meanwhile, the copies may be incomplete.
 	ops = append(ops, c.Service.checkMounted)
 	for _, dir := range c.Dirs {

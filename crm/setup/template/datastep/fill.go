@@ -57,7 +57,7 @@ func (f Format) checkExport(ctx context.Context, h Host) error {
 	return nil
 }
 
-// Fill stops a service that is not in the cluster yet, and copies its directories to the storage. It replaces what an
+// Fill copies the directories of a service that is not in the cluster yet to the storage, and stops it for the end. It replaces what an
 // earlier Fill has copied, and so refuses a storage that the cluster may have used. The originals stay for [SetAside].
 type Fill struct {
 	Service Service
@@ -69,7 +69,8 @@ type Fill struct {
 
 func (f Fill) Run(ctx context.Context, h Host) error {
 	s := f.Service
-	fill := s.Storage.whileMounted(removeTree(s.onStorage(filesDir)), f.stopUnits, s.copyIn(f.Dirs))
+	fill := s.Storage.whileMounted(removeTree(s.onStorage(filesDir)), s.discardCopies(nil), s.makeDirs,
+		s.inward(h, f.Dirs).firstPass, f.stopUnits, s.copyIn(f.Dirs))
 	if s.Storage.Kind == Mirrored {
 		return s.locked(ctx, h, f.checkUnused, f.takeMirrorDown, fill, f.startMirror)
 	}

@@ -35,7 +35,7 @@ func TestFillStopsTheUnitsAndThenStartsTheMirror(t *testing.T) {
 	m.write(m.disk+"/files/of an earlier attempt", "x")
 	must(t, m.do(fill))
 	m.wantCalls("drbdadm down app", "mount -t ext4 -o noatime,async /sdb /srv/app",
-		"systemctl stop app.socket worker.service", "cp", "umount", "drbdadm create-md --force app", "drbdadm up app",
+		"cp", "systemctl stop app.socket worker.service", "cp", "umount", "drbdadm create-md --force app", "drbdadm up app",
 		"drbdadm primary --force app", "drbdsetup resize 1 --size=4096K", "udevadm settle", "drbdadm secondary app")
 	if m.read(m.disk+"/files/of an earlier attempt") != "" {
 		t.Error("an earlier copy is left")
@@ -105,6 +105,18 @@ func TestFillOnAFullDisk(t *testing.T) {
 	m.wantTree("the copy", m.stored(), m.local())
 }
 
+// duringSecondPass does something after the cp that follows the stop of the units.
+func (m *machine) duringSecondPass(do func()) {
+	hasStopped := false
+	m.around = func(_ context.Context, line string, call func() error) error {
+		if hasStopped && strings.HasPrefix(line, "cp") {
+			defer do()
+		}
+		hasStopped = hasStopped || strings.HasPrefix(line, "systemctl stop")
+		return call()
+	}
+}
+
 func TestCopyFailsIfTheFilesChange(t *testing.T) {
 	for name, change := range map[string]func(file string) error{
 		"appended": func(file string) error { return os.Truncate(file, 100) },
@@ -125,7 +137,7 @@ func TestCopyFailsIfTheFilesChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, NFS)
 			fill := m.formatted()
-			m.after("cp", func() { must(t, change(m.dirs[1]+"/sub/.hidden")) })
+			m.duringSecondPass(func() { must(t, change(m.dirs[1]+"/sub/.hidden")) })
 			wantError(t, m.do(fill), "the files have changed during the copy")
 			if len(m.stored()) > 0 {
 				t.Error("the outdated copy has been put in place")
@@ -147,13 +159,11 @@ func TestCopyFailsIfAFileIsOpenForWriting(t *testing.T) {
 	refusal := strings.TrimSpace(m.read("/proc/self/comm")) + " is writing to " + file + "; add its unit to units="
 
 	writer := open(file, os.O_RDWR)
+	m.duringSecondPass(func() { t.Error("it has copied in vain") })
 	wantError(t, m.do(fill), refusal)
-	if m.called("cp") {
-		t.Error("it has copied in vain")
-	}
 	writer.Close()
 
-	m.after("cp", func() { writer = open(file, os.O_WRONLY) })
+	m.duringSecondPass(func() { writer = open(file, os.O_WRONLY) })
 	wantError(t, m.do(fill), refusal)
 	writer.Close()
 
@@ -311,6 +321,6 @@ func TestDataSurvivesExt4(t *testing.T) {
 	m.wantTree("the copy", m.treeAt(m.onStorage(filesDir), m.dirs, ""), original)
 	must(t, os.Remove(m.onStorage(filesDir, m.dirs[1], "from the other directory")))
 	stored := m.treeAt(m.onStorage(filesDir), m.dirs, "")
-	must(t, m.do(CheckRoom{m.Service, m.dirs}, CopyOut{m.Service, m.dirs}))
+	must(t, m.do(CopyAhead{Service: m.Service, Out: m.dirs}, CopyOut{m.Service, m.dirs}))
 	m.wantTree("the copy of the copy", m.local(), stored)
 }

@@ -35,7 +35,7 @@ func (m *machine) deletion() Delete {
 func (m *machine) removal() []Action {
 	steps := []Action{Fetch{m.Service}}
 	if !m.isHandedBack {
-		steps = append(steps, CheckRoom{m.Service, m.dirs}, m.pause(), CopyOut{m.Service, m.dirs},
+		steps = append(steps, CopyAhead{Service: m.Service, Out: m.dirs}, m.pause(), CopyOut{m.Service, m.dirs},
 			HandBack{m.Service, []string{"app-dir"}})
 	}
 	return append(steps, Retire{Service: m.Service, Receiver: m.Service.Node}, DeleteResources{[]string{"app", "app-data"}})
@@ -57,11 +57,11 @@ func TestRemovalCanBeRepeatedAfterAnyMishap(t *testing.T) {
 	atEachCall(t, Mirrored, allMishaps, func(m *machine, how mishap, try attempt) {
 		originals, stored := m.inCluster(), m.stored()
 		_ = try(m.removal()...)
+		if !m.isHandedBack { // the service can go on in the cluster
+			must(m.T, m.do(Resume{}, DiscardCopies{m.Service, m.dirs}))
+		}
 		if how == signalBefore || how == signalAfter {
 			m.wantNoUnfinished()
-		}
-		if !m.isHandedBack { // the service can go on in the cluster
-			must(m.T, m.do(Resume{}))
 		}
 		m.wantTree("what the service sees", m.local(), stored)
 		if m.hasResources {
@@ -90,8 +90,8 @@ func TestRoomIsAddedUpForEachFileSystem(t *testing.T) {
 	}
 	m.write(m.dirs[0]+".systole-new/left by a power cut", strings.Repeat("x", 2<<20))
 	must(t, bind(m.disk, m.Storage.Mount))
-	must(t, m.do(CheckRoom{m.Service, m.dirs[:2]})) // neither holes nor second names count
-	wantError(t, m.do(CheckRoom{m.Service, m.dirs}), m.root+"/small has 3 MiB free, but needs 5 MiB\nmake room there")
+	must(t, m.do(CopyAhead{Service: m.Service, Out: m.dirs[:2]})) // neither holes nor second names count
+	wantError(t, m.do(CopyAhead{Service: m.Service, Out: m.dirs}), m.root+"/small has 3 MiB free, but needs 5 MiB\nmake room there")
 }
 
 func TestFailedCopyOutReplacesNothing(t *testing.T) {
@@ -99,7 +99,7 @@ func TestFailedCopyOutReplacesNothing(t *testing.T) {
 	for want, change := range map[string]func(*machine){
 		"No space left": func(m *machine) { m.write(m.disk+"/files"+m.dirs[1]+"/large", strings.Repeat("x", 2<<20)) },
 		"is not mounted on a": func(m *machine) {
-			lastCopy := "cp --archive --preserve=xattr -T " + m.onStorage(filesDir, m.dirs[1])
+			lastCopy := "cp --archive --preserve=xattr --update -T " + m.onStorage(filesDir, m.dirs[1])
 			m.after(lastCopy, func() { must(t, unix.Unmount(m.Storage.Mount, 0)) })
 		},
 	} {

@@ -40,16 +40,15 @@ func (v *Values) hasOldCopies(c template.Cluster, m inspect.Machine) bool {
 // setAsideStep returns the step that sets the old copies aside,
 // and gives back those of directories that no longer fail over.
 func (p planner) setAsideStep(s template.Side) template.Step {
-	what := "keep this machine's own " + commaList(p.v.dirsToSetAside()) + " as DIRECTORY.before-" + p.Name +
-		", and leave an empty, write-protected mount point"
-	if len(p.v.dirsToSetAside()) == 0 {
-		what = "leave this machine's own " + commaList(p.v.Mounted()) + " in place"
+	what := "leave this machine's own " + commaList(p.v.Mounted()) + " in place"
+	if dirs := p.v.dirsToSetAside(); len(dirs) > 0 {
+		what = "leave an empty, write-protected mount point in place of this machine's own " + commaList(dirs) + "; " + p.keptAs(dirs)
 	}
 	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s), Dirs: p.v.Mounted()}}
 }
 
 func (p planner) putBackStep(s template.Side) template.Step {
-	what := "put back the files that were set aside as DIRECTORY.before-" + p.Name
+	what := "put back the files that were set aside in the directories that end in .before-" + p.Name
 	return template.Step{What: what, Action: datastep.SetAside{Service: p.serviceOn(s), Dirs: nil}} // none stays aside
 }
 

@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -14,7 +15,12 @@ import (
 
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
-	q.Files = append(usualDirs(), v.activeMarker(), v.fstabMark())
+	for _, dir := range slices.Sorted(maps.Keys(c.Mounts)) {
+		if c.Mounts[dir] == v.DirID(dir) && !overlapsAny(dir, q.Dirs) { // it is to be copied back
+			q.Dirs = append(q.Dirs, dir)
+		}
+	}
+	q.Files = append(usualDirs(v.Units), v.activeMarker(), v.fstabMark())
 	q.Files = append(q.Files, v.copyFiles(c)...)
 	if v.Units != nil {
 		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
@@ -108,6 +114,8 @@ func dataOn(m inspect.Machine, dirs []string) (sum inspect.Dir) {
 	for _, dir := range dirs {
 		sum.Files += m.Dirs[dir].Files
 		sum.Bytes += m.Dirs[dir].Bytes
+		sum.BusyBytes += m.Dirs[dir].BusyBytes
+		sum.SurveyTime += m.Dirs[dir].SurveyTime
 		sum.Partial = sum.Partial || m.Dirs[dir].Partial
 	}
 	return sum

@@ -30,6 +30,7 @@ func (v *Values) Plan(common *template.Planner) {
 	} else {
 		p.handOver()
 	}
+	p.planConfiguration()
 }
 
 func (p planner) checkAccounts() {
@@ -179,14 +180,12 @@ func (p planner) fill(source, peer template.Side) {
 		fill.ShrinkToKiB = size >> 10
 	}
 	h := p.Handover
-	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). "+
-		"It is down while the data is copied. "+
-		"Both machines keep their own files as DIRECTORY.before-%s, except in /etc.",
-		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)), p.Name)
-	h.Before = []template.Step{
-		{What: "stop " + commaList(units) + ", and copy " + commaList(dirs) + " to the storage", Action: fill},
-		p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on"),
-	}
+	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). No files are deleted on either machine.",
+		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)))
+	h.Before = []template.Step{{
+		What:   "copy " + commaList(dirs) + " to the storage; then stop " + commaList(units) + ", and copy the last changes",
+		Action: fill, Downtime: p.downtime(source.Machine, dirs),
+	}, p.v.takeOverUnits(nil, "disable %s, which the cluster starts from now on")}
 	h.Undo = []template.Step{unitRelease{Values: p.v, Freed: units, RemoveDropIns: true}.restore(source.Machine)}
 }
 

@@ -123,7 +123,10 @@ func (p planner) planHandBack(here template.Side, by template.RemovalMode) (w te
 		What:   "take " + p.Name + " and its address " + p.Address.String() + " out of the cluster",
 		Action: datastep.HandBack{Service: p.serviceOn(here), Objects: append(members, values...)},
 	}
-	w.Before = slices.Concat(w.Before, p.copyOut(here, mounted, pause), []template.Step{handBack},
+	pause.Downtime = p.downtime(p.v.dataSource(p.Cluster), mounted)
+	ahead, discard := p.copyAhead(here, nil, mounted)
+	w.Undo = slices.Insert(w.Undo, 1, discard)
+	w.Before = slices.Concat(w.Before, []template.Step{ahead, pause, p.copyOut(here, mounted), handBack},
 		p.leaveStorage(here, template.Without(ids, members)))
 	return w
 }

@@ -27,8 +27,7 @@ var Template = &template.Template{
 	Name:  catalog.ServiceTemplate,
 	Short: "Two machines: any service with its data, or an NFS server, on a mirrored disk, a shared disk or NFS",
 	Noun:  "service",
-	Example: "crm template service --apply name=pg units=postgresql dirs=/var/lib/postgresql,/etc/postgresql " +
-		"address=192.0.2.21\n" +
+	Example: "crm template service --apply name=pg units=postgresql address=192.0.2.21\n" +
 		"crm template service --apply name=files exports=/srv/share clients=192.0.2.50 address=192.0.2.22\n" +
 		"crm template service --remove name=pg",
 	Main: []catalog.Resource{catalog.Data},
@@ -210,13 +209,20 @@ func (v *Values) checkDirs() error {
 				other, dir, v.DirID(dir))
 		}
 		byID[v.DirID(dir)] = dir
-		for _, own := range slices.Concat(machineTrees, machineDirs) {
-			isInTree := within(dir, own) && slices.Contains(machineTrees, own)
-			if within(own, dir) || isInTree {
-				return fmt.Errorf("%s cannot fail over, because each machine needs its own %s; "+
-					"specify only the service's directories", dir, own)
-			}
+		if own := ownedByMachine(dir); own != "" {
+			return fmt.Errorf("%s cannot fail over, because each machine needs its own %s; "+
+				"specify only the service's directories", dir, own)
 		}
 	}
 	return nil
+}
+
+// ownedByMachine returns the directory of the machine that keeps dir from failing over, or "".
+func ownedByMachine(dir string) string {
+	for _, own := range slices.Concat(machineTrees, machineDirs) {
+		if within(own, dir) || within(dir, own) && slices.Contains(machineTrees, own) {
+			return own
+		}
+	}
+	return ""
 }

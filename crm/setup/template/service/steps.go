@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"systole/crm/control/catalog"
@@ -90,17 +91,30 @@ func (p planner) pause(s template.Side, mounted []string) (pause, resume templat
 	return pause, resume
 }
 
-// copyOut pauses the service, and gives a machine the current files of some directories.
-func (p planner) copyOut(s template.Side, dirs []string, pause template.Step) []template.Step {
-	room := template.Step{
-		What:   "check that " + s.Node + " has room for " + commaList(dirs),
-		Action: datastep.CheckRoom{Service: p.serviceOn(s), Dirs: dirs},
-	}
-	return []template.Step{room, pause, {
-		What: "copy " + commaList(dirs) + " back to " + s.Node +
-			"; each old directory is kept as DIRECTORY.before-" + p.Name,
+// copyAhead returns the step that copies directories to the storage and back while the service runs, and the step that undoes it.
+func (p planner) copyAhead(s template.Side, in, out []string) (ahead, discard template.Step) {
+	ahead.What = "copy " + commaList(slices.Concat(in, out)) + " in advance, while " + p.Name + " still runs"
+	ahead.Action = datastep.CopyAhead{Service: p.serviceOn(s), In: in, Out: out}
+	discard.What = "delete the unfinished copies"
+	discard.Action = datastep.DiscardCopies{Service: p.serviceOn(s), Out: out}
+	return ahead, discard
+}
+
+// copyOut returns the step that gives a machine the current files of some directories, once the service is paused.
+func (p planner) copyOut(s template.Side, dirs []string) template.Step {
+	return template.Step{
+		What:   "copy " + commaList(dirs) + " back to " + s.Node + ", where it has changed since; " + p.keptAs(dirs),
 		Action: datastep.CopyOut{Service: p.serviceOn(s), Dirs: dirs},
-	}}
+	}
+}
+
+// keptAs says where a machine's own files of some directories are kept.
+func (p planner) keptAs(dirs []string) string {
+	text := "the old files are kept as " + dirs[0] + ".before-" + p.Name
+	if len(dirs) > 1 {
+		text += ", and so on"
+	}
+	return text
 }
 
 // retireStep renames directories on the storage, or all for nil, once the node receiver has their data.

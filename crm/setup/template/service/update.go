@@ -50,8 +50,17 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		take.What += "; " + commaList(gone) + " will stay stopped and disabled"
 		take.Script += texts.Render("unmask", unitRelease{Freed: gone})
 	}
-	plan.After = []template.Step{take}
-	if len(v.dirsToSetAside()) > 0 || len(from.dirsToSetAside()) > 0 {
+	// With the same answers, the update is that to a new release, which may have other steps.
+	mayBeUnfinished := func(parts func(*Values) []string) bool {
+		stored := u.Stored.Values.(*Values)
+		return u.From.Answers == u.To.Answers || !slices.Equal(parts(from), parts(v)) || !slices.Equal(parts(stored), parts(v))
+	}
+	if mayBeUnfinished((*Values).Taken) || mayBeUnfinished((*Values).memberUnits) {
+		plan.After = []template.Step{take}
+	}
+	afterTaking := len(plan.After) // the service resumes there, so that no later step prolongs the outage
+	hasOwnCopies := len(v.dirsToSetAside()) > 0 || len(from.dirsToSetAside()) > 0
+	if hasOwnCopies && (mayBeUnfinished((*Values).Mounted) || v.hasOldCopies(p.Cluster, p.Cluster.Machine(p.Cluster.Here))) {
 		plan.After = append(plan.After, p.setAsideStep(p.Side(p.Cluster.Here)))
 	}
 	if mustResume := u.Active && v.isPaused(p.Cluster); u.PeerUpdated && !mustResume { // the other machine changes the storage and the CIB
@@ -73,33 +82,40 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		p.Refuse("the group %s has none of the template's directories left; use crm configure edit", v.Names().Group())
 		return
 	}
+	plan.After = append(plan.After, p.configurationSteps(u, units, dropped)...)
 	pause, resume := p.pause(here, mounted)
 	// If the list of resources changes, the service is stopped meanwhile, with its storage still mounted. After an
 	// interrupted update, only the cluster's values show that it changes.
 	wanted := u.To.IDs("primitive")
 	needsPause := !slices.Equal(u.From.IDs("primitive"), wanted) || !slices.Equal(u.Stored.IDs("primitive"), wanted)
-	if !needsPause {
-		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
+	if needsPause || v.isPaused(p.Cluster) {
+		plan.After = slices.Insert(plan.After, afterTaking, resume)
 	}
-	plan.After = slices.Insert(plan.After, 1, resume) // directly after take, so that no later step prolongs the outage
 	if !needsPause {
 		return
 	}
+	plan.Effect = "The service is stopped for this change."
+	pause.Downtime = p.downtime(here.Machine, slices.Concat(added, dropped))
 	plan.Before = []template.Step{pause}
 	plan.Undo = []template.Step{resume}
 	unmounted := template.Without(from.Mounted(), slices.Concat(mounted, v.Mounted()))
 	peer := p.PeerSide(here)
 	if withPeer := p.leftWith(peer, here, unmounted); len(withPeer) > 0 {
-		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, peer.Node, commaList(withPeer), withPeer))
+		plan.After = slices.Insert(plan.After, afterTaking+1, p.retireStep(here, peer.Node, commaList(withPeer), withPeer))
 		unmounted = template.Without(unmounted, withPeer)
 	}
 	copied, retired := p.leaving(here, dropped, unmounted)
+	if len(added)+len(copied) > 0 {
+		isLocalNow := func(dir string) bool { return !overlapsAny(dir, mounted) }
+		ahead, discard := p.copyAhead(here, lists.Filter(added, isLocalNow), copied)
+		plan.Before, plan.Undo = []template.Step{ahead, pause}, append(plan.Undo, discard)
+	}
 	if len(copied) > 0 {
-		plan.Before = p.copyOut(here, copied, pause)
+		plan.Before = append(plan.Before, p.copyOut(here, copied))
 		plan.Undo = append(plan.Undo, planner{common, from}.setAsideStep(here))
 	}
 	if len(retired) > 0 {
-		plan.After = slices.Insert(plan.After, 2, p.retireStep(here, here.Node, commaList(retired), retired))
+		plan.After = slices.Insert(plan.After, afterTaking+1, p.retireStep(here, here.Node, commaList(retired), retired))
 	}
 	if len(units) > 0 {
 		plan.Before = append(plan.Before, v.takeOverUnits(units, "stop and disable %s"))
@@ -107,7 +123,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	}
 	if len(added) > 0 {
 		plan.Before = append(plan.Before, template.Step{
-			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage",
+			What:   "copy " + commaList(added) + " of " + here.Node + " to the storage, where it has changed since",
 			Action: datastep.CopyIn{Service: p.serviceOn(here), Dirs: added},
 		})
 	}

@@ -83,7 +83,7 @@ func (v *Values) subjectVariables(f finder) []form.Variable {
 		Name: dirsVariable, Value: form.Bind(&v.Dirs, directories),
 		Meaning: "the directories that fail over with the units",
 		Default: "/var/lib/app", Asked: form.Required, BeforeInspection: true, Update: form.Changeable,
-		Find: f.dirs, FoundBy: "detected: where such units keep their data and configuration", Suggest: f.writtenDirs,
+		Find: f.dirs, FoundBy: "detected: where such units keep their data", Suggest: f.suggestedDirs,
 	}, {
 		Name: "except", Value: form.Bind(&v.Except, form.Or("none", form.List("paths or patterns", pattern))),
 		Meaning: "what the units write on each machine, and need not take along",
