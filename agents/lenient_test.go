@@ -48,6 +48,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"gate":       {"ports": "80", "mount": dir},
 		"ipvs":       {"services": "virtual=192.0.2.77:80\n\treal=192.0.2.78:80 gate\n"},
 		"mysql":      {"pid": filepath.Join(dir, "mysql.pid"), "datadir": dir},
+		"jobs":       {"store": filepath.Join(dir, "jobs")},
 		"nginx":      {"configfile": file("nginx.conf", "pid "+dir+"/nginx.pid;\n")},
 		"php-fpm":    {"config": file("fpm.conf", "[global]\npid = "+dir+"/fpm.pid\n")},
 		"realserver": {"vip": "192.0.2.77"},

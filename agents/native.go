@@ -17,6 +17,7 @@ import (
 	"systole/agents/gate"
 	"systole/agents/httpd"
 	"systole/agents/ipvs"
+	"systole/agents/jobs"
 	"systole/agents/mysql"
 	"systole/agents/nfs"
 	"systole/agents/nginx"
@@ -71,6 +72,7 @@ func natives(cfg Config, waits *deviceWaits) map[string]resources.Agent {
 		"gate":       gates,
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(directorConfig(cfg)),
+		"jobs":       jobs.Agent{},
 		"mysql":      cfg.database(),
 		"nginx":      replacingUnit(nginx.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
@@ -171,6 +173,8 @@ func RunChild() (ran bool, code int) {
 		return true, httpd.Child()
 	case ipvs.ChildName:
 		return true, ipvs.Child()
+	case jobs.ChildName:
+		return true, jobs.Child()
 	case nfs.ChildName:
 		return true, nfs.Child()
 	case relay.ChildName:

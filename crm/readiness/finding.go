@@ -29,12 +29,14 @@ const (
 	Ports       = Check(problem.StandbyPorts) // whether the standby Finding.Peer would accept the clients of a virtual IP
 	Watched     = Check(problem.Unwatched)    // whether a unit has a monitor, and does more than group other units
 	LeftBehind  = Check(problem.LeftBehind)   // whether all data of a service would move with it
+	Jobs        = Check(problem.Jobs)         // whether the scheduled jobs that use a service follow it
 	Enabled     = Check(problem.NotEnabled)   // whether the daemon starts at boot
 )
 
 // checkTopics name the subject of some checks, for the message about one that hangs.
 var checkTopics = map[Check]string{
 	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Unmountable: "its users", LeftBehind: "its data",
+	Jobs: "its jobs",
 }
 
 // ConcernsServing reports whether a check tests how a virtual IP serves clients now, as opposed to after a failover.
@@ -56,7 +58,7 @@ func KeyOf(p problem.Problem) (Key, bool) {
 		check = Reachable
 	}
 	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Unmountable, Versions, Reachable, Watched, LeftBehind, Enabled,
-		Duplicate, Certificate, Ports, Check(problem.Unchecked)}, check)
+		Jobs, Duplicate, Certificate, Ports, Check(problem.Unchecked)}, check)
 }
 
 // Verdict is the outcome of a check.
@@ -108,7 +110,7 @@ type Finding struct {
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.
 	Detail string
-	// Remedy and Command tell the user how to fix the fault. Only [LeftBehind] and the checks of a virtual IP set them.
+	// Remedy and Command tell the user how to fix the fault. Only [LeftBehind], [Jobs] and the checks of a virtual IP set them.
 	Remedy, Command string `json:",omitempty"`
 }
 
@@ -178,6 +180,9 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = f.Resource + " has data that would not fail over"
 		p.Cause = "It has written to " + p.Cause
 		p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
+	case f.Check == Jobs:
+		p.Summary = "A scheduled job on " + f.Node + " would not run where the data of " + f.Resource + " is"
+		p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, f.Command
 	case f.Check == Unmountable:
 		p.Summary = f.Node + " cannot release the file system " + f.Resource
 		p.Cause = "A move would end in a failed stop, because " + p.Cause

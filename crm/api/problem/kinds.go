@@ -35,6 +35,7 @@ const (
 	StandbyPorts Kind = "standby-ports"
 	Unchecked    Kind = "unchecked"
 	LeftBehind   Kind = "left-behind"
+	Jobs         Kind = "jobs"
 	Held         Kind = "held"
 	Files        Kind = "files"
 	Drill        Kind = "drill"
@@ -114,6 +115,8 @@ var table = []Traits{
 		"A [standby check](../monitoring.md#what-is-checked) hangs, or has had no result for ten minutes."},
 	{LeftBehind, Warning, "data left behind", OfResources, BarsDrill, DiscouragesMove, RiskLeftBehind,
 		"A service has [data that would not move](../service.md#data-that-would-stay-behind) with it."},
+	{Jobs, Warning, "job left behind", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A cron job or a timer uses a service's data, and does not [follow the service](../existing-server.md#jobs)."},
 	{Held, Warning, "cannot unmount", OfResources, BarsDrill, AllowsMove, RiskHeld,
 		"A container or another mount would keep a file system from being unmounted, " +
 			"so a [move](../maintenance.md#moving-a-service) would fail."},

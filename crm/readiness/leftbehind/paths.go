@@ -16,7 +16,7 @@ var (
 	machineTrees = []string{
 		"/boot", "/dev", "/proc", "/run", "/sys", "/snap", "/tmp", "/var/backups", "/var/cache", "/var/crash", "/var/lock",
 		"/var/log", "/var/run", "/var/tmp", "/etc/systemd", "/etc/systole", "/var/lib/apt", "/var/lib/dnf", "/var/lib/dpkg",
-		"/var/lib/nfs", "/var/lib/rpm", "/var/lib/sss", "/var/lib/systemd", "/var/lib/systole",
+		"/var/lib/nfs", "/var/lib/rpm", "/var/lib/sss", "/var/lib/systemd", "/var/lib/systole", "/var/spool/cron",
 	}
 	// commonDirs are shared by all programs.
 	commonDirs = []string{

@@ -26,6 +26,7 @@ import (
 	"systole/agents/support/netquery"
 	"systole/agents/support/process"
 	"systole/conf/release"
+	"systole/crm/readiness/jobs"
 	"systole/crm/service/rpc"
 	"systole/crm/service/standby/datasearch"
 )
@@ -55,6 +56,7 @@ type Questions struct {
 
 	Trials []Trial         `json:"trials,omitempty"`
 	Writes *WritesQuestion `json:"writes,omitempty"`
+	Jobs   *jobs.Service   `json:"jobs,omitempty"`
 	// PHP asks for [Machine.PHP]. This release only reads it, and asks by naming [PHPProgram] in Files.
 	PHP bool `json:"php,omitempty"`
 }
@@ -103,6 +105,7 @@ type Machine struct {
 
 	Trials []TrialResult `json:"trials,omitempty"`
 	Writes Writes        `json:"writes,omitzero"`
+	Jobs   Jobs          `json:"jobs,omitzero"`
 
 	Installer Installer `json:"installer,omitempty"`
 	Firewall  Firewall  `json:"firewall,omitempty"`
@@ -187,6 +190,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 	}
 	m.Dirs = dirs(q.Dirs)
 	m.Writes = l.writes(ctx, q, m.Services)
+	m.Jobs = l.jobs(ctx, q.Jobs)
 	m.Volumes = volumes(q.Volumes)
 	m.Mirrors = mirrors(ctx)
 	m.Exports = exports()

@@ -187,8 +187,8 @@ type programs = func(name string) bool
 func adoptable(agent resources.AgentID) programs {
 	kind := risk.Server(agent).Kind
 	runsOtherServer := kind != "" && kind != servers.Database
-	checksSite := agent.Provider == "systole" && (agent.Type == "website" || agent.Type == "wordpress")
-	if runsOtherServer || checksSite {
+	runsNoServer := agent.Provider == "systole" && slices.Contains([]string{"website", "wordpress", "jobs"}, agent.Type)
+	if runsOtherServer || runsNoServer {
 		return nil
 	}
 	return risk.IsDatabase

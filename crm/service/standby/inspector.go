@@ -76,6 +76,8 @@ func (in *inspector) check(ctx context.Context, task readiness.Task) readiness.F
 		return in.checkHolders(ctx, task)
 	case task.Check == readiness.LeftBehind:
 		return in.checkData(ctx, task)
+	case task.Check == readiness.Jobs:
+		return in.checkJobs(ctx, task)
 	case task.Check == readiness.Versions:
 		return in.compareVersions(ctx, task)
 	case task.Check == readiness.Watched:

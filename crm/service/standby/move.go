@@ -110,7 +110,7 @@ func (c *Checker) localBlockers(ctx context.Context, m readiness.Move) (all []re
 		})...)
 		c.checkSoon(unchecked)
 	}
-	return slices.Concat(all, c.dataBlockers(ctx, m), <-promotion, <-ports), nil
+	return slices.Concat(all, c.dataBlockers(ctx, m), in.jobBlockers(ctx, m), <-promotion, <-ports), nil
 }
 
 // moveTasks returns this node's checks that concern a move. The comparisons of versions come first: they wait for no

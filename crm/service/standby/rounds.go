@@ -182,7 +182,7 @@ func (c *Checker) roundInspector(why trigger, skipDevices bool) *inspector {
 
 // assignTasks enters this round's checks in the result table and returns them, the quick ones first.
 func (c *Checker) assignTasks(in *inspector) []readiness.Task {
-	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks())
+	tasks := slices.Concat(in.tasks, in.deviceTasks(), in.unitTasks(), in.dataTasks(), in.jobTasks())
 	titles, services := map[checkID]string{}, in.cluster.Catalog()
 	for _, task := range tasks {
 		titles[checkID{Key: task.Key}] = services.Title(task.Resource)
@@ -252,7 +252,7 @@ type watchdog struct {
 // newWatchdog starts the timer for a check, long enough for all its timeouts. took is the duration of its last attempt.
 func newWatchdog(task readiness.Task, took time.Duration) *watchdog {
 	limit := time.Minute + 2*task.Op.Timeout + 2*deviceTimeout*time.Duration(len(task.Targets))
-	if task.Check == readiness.LeftBehind {
+	if task.Check == readiness.LeftBehind || task.Check == readiness.Jobs {
 		limit = checkInterval
 	}
 	w := &watchdog{Timer: time.NewTimer(limit), fileReadLimit: usageTimeout}

@@ -56,7 +56,7 @@ func programs(t *testing.T, install func(dir string) error) string {
 	must(t, os.MkdirAll(sbin, 0o755))
 	must(t, os.Mkdir(filepath.Join(dir, "lab"), 0o755))
 	must(t, install(sbin))
-	for _, tool := range []string{"stonith_admin", "ipvsadm", "crm_resource"} {
+	for _, tool := range []string{"stonith_admin", "ipvsadm", "crm_resource", "crm_node"} {
 		must(t, os.Symlink("crm", filepath.Join(sbin, tool)))
 	}
 	return dir

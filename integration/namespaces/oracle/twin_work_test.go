@@ -96,8 +96,8 @@ var works = []*work{
 	{name: "edit_crontab", layouts: onlyService, weight: 1, when: anyTime, place: withData, from: []condition{canLogIn}, to: canLogIn},
 	{name: "add_cron_job", layouts: onlyLampPair, weight: 1, place: onEachMachine},
 	{name: "add_rsync_job", layouts: onlyService, when: beforeSetup},
-	{name: "add_tar_timer", layouts: onlyService, weight: 1, place: onEachMachine,
-		inCluster: map[layout]string{serviceNginx: "crm template service --apply --yes name=web units=shop,nginx,backup.timer"}},
+	{name: "add_tar_timer", layouts: onlyService, weight: 1,
+		inCluster: map[layout]string{serviceNginx: "crm template service --apply --yes name=web jobs=all"}},
 }
 
 // firstUID is added to a step's number, for the account that it makes.

@@ -7,6 +7,7 @@ package datasearch
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -18,6 +19,7 @@ import (
 	"systole/agents/support/process"
 	"systole/crm/config/cib"
 	"systole/crm/readiness"
+	"systole/crm/readiness/jobs"
 	"systole/crm/readiness/leftbehind"
 )
 
@@ -57,21 +59,25 @@ type request struct {
 	MountPoints, Except []string // the cluster's mount points, and the patterns of files that may differ
 	// RootOnly limits the search to the root file system, because any other may be one that fails over.
 	RootOnly bool
+	// JobsOf asks for the machine's jobs, in place of the reports.
+	JobsOf *jobs.Service `json:",omitempty"`
+}
+
+func (s *Searcher) newRequest() request {
+	c := readiness.Read(s.CIB().Root(), time.Now())
+	return request{Node: s.Node, MountPoints: c.MountPoints(), Except: c.Exceptions(), RootOnly: c.MountsElsewhere(s.Node)}
 }
 
 // Search returns a report for each service. It adds the traces (files left behind) that the peers have found on their disks.
 func (s *Searcher) Search(ctx context.Context, services []Service, peers []Record) ([]leftbehind.Report, error) {
-	c := readiness.Read(s.CIB().Root(), time.Now())
-	req := request{
-		Node: s.Node, Services: services, Known: s.readRecord(),
-		MountPoints: c.MountPoints(), Except: c.Exceptions(), RootOnly: c.MountsElsewhere(s.Node),
-	}
+	req := s.newRequest()
+	req.Services, req.Known = services, s.readRecord()
 	for _, peer := range peers {
 		req.Peers = append(req.Peers, peer.Names...)
 		req.Known.Twins = append(req.Known.Twins, peer.Twins...)
 	}
-	reports, err := req.runInChild(ctx)
-	if err != nil {
+	var reports []leftbehind.Report
+	if err := req.runInChild(ctx, &reports); err != nil {
 		return nil, fmt.Errorf("search for data that would not move: %w", err)
 	}
 	for i, v := range services {
@@ -82,24 +88,23 @@ func (s *Searcher) Search(ctx context.Context, services []Service, peers []Recor
 	return reports, nil
 }
 
-func (req request) runInChild(ctx context.Context) (reports []leftbehind.Report, _ error) {
+func (req request) runInChild(ctx context.Context, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, childTimeout)
 	defer cancel()
 	input, err := json.Marshal(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	child := process.Command{Path: "/proc/self/exe", Env: append(os.Environ(), "SYSTOLE_CHILD="+ChildName), Stdin: input}
 	switch exit, err := process.Run(ctx, child); {
 	case err != nil:
-		return nil, err
+		return err
 	case exit.Killed:
-		return nil, fmt.Errorf("no result within %v", childTimeout)
+		return fmt.Errorf("no result within %v", childTimeout)
 	case exit.Code != 0:
-		return nil, fmt.Errorf("exit status %d: %s", exit.Code, exit.Complaint())
+		return fmt.Errorf("exit status %d: %s", exit.Code, exit.Complaint())
 	default:
-		err = json.Unmarshal(exit.Stdout, &reports)
-		return reports, err
+		return json.Unmarshal(exit.Stdout, result)
 	}
 }
 
@@ -123,6 +128,10 @@ func serveRequest(ctx context.Context) error {
 	m, err := openMachine(req)
 	if err != nil {
 		return err
+	}
+	if req.JobsOf != nil {
+		found, err := m.findJobs(ctx)
+		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(found))
 	}
 	targets, err := m.targets(ctx)
 	if err != nil {

@@ -43,7 +43,8 @@ func openMachine(req request) (*machine, error) {
 		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(req.MountPoints, mount.Point)
 	}
 	for _, mount := range mounted {
-		isLocal := slices.Contains(localTypes, mount.Type) && !moving[mount.Device] && !req.RootOnly
+		hasScripts := req.JobsOf != nil && mount.Type == "overlay" // a walk leaves those out, because containers have them
+		isLocal := (slices.Contains(localTypes, mount.Type) || hasScripts) && !moving[mount.Device] && !req.RootOnly
 		if isLocal || mount.Point == "/" {
 			m.disks = append(m.disks, mount.Point)
 		} else {

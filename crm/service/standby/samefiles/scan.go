@@ -68,13 +68,21 @@ func Resolve(path string) string {
 // ResolveOutside is [Resolve], but returns false as soon as the path leads into one of dirs, without accessing that.
 func ResolveOutside(path string, dirs ...[]string) (resolved string, outside bool) {
 	avoided := slices.Concat(dirs...)
-	resolved = "/"
+	if resolved = ResolveUpTo(path, avoided); readiness.Within(resolved, avoided...) {
+		return "", false
+	}
+	return resolved, true
+}
+
+// ResolveUpTo follows the links in a path until it reaches one of some directories, which it does not enter.
+func ResolveUpTo(path string, avoided []string) string {
+	resolved := "/"
 	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(resolved, rest[0])
 		rest = rest[1:]
 		if readiness.Within(next, avoided...) {
-			return "", false
+			return filepath.Join(next, filepath.Clean("/"+filepath.Join(rest...)))
 		}
 		target, err := os.Readlink(next)
 		if err != nil || links == maxLinks {
@@ -87,7 +95,7 @@ func ResolveOutside(path string, dirs ...[]string) (resolved string, outside boo
 		}
 		rest = append(strings.Split(target, "/"), rest...)
 	}
-	return resolved, true
+	return resolved
 }
 
 // realPath resolves the links in a path's directory. If the path itself is a link, that is not followed.

@@ -100,7 +100,7 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		case known:
 		case from.Prompt != nil && v.Asked != Never && !keptDefault:
 			choice.Origin = FromUser
-			if choice.Value, err = f.ask(v, cmp.Or(guess, def), from.Prompt); err != nil {
+			if choice.Value, err = f.ask(v, cmp.Or(guess, v.Recommended, def), from.Prompt); err != nil {
 				return nil, err
 			}
 		case guess != "":
@@ -115,8 +115,11 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		default:
 			choice.Value, choice.Origin = def, "default"
 		}
+		if from.Cluster && v.Complete != nil {
+			choice.Value = v.Complete(choice.Value, from.Saved[v.Name])
+		}
 		answers[v.Name] = choice.Value
-		if choice.Origin != FromUser && f.set(v, choice.Value) != nil {
+		if (choice.Origin != FromUser || v.Complete != nil) && f.set(v, choice.Value) != nil {
 			_, err := Fill(variables, answers) // Fill reports all invalid values, not only this one
 			return nil, err
 		}

@@ -50,6 +50,10 @@ type Variable struct {
 	// are inspected for it once the variables before it are known.
 	Suggest func() string
 	Asked   PromptMode
+	// Recommended is what a prompt offers in place of the default. It may be empty.
+	Recommended string
+	// Complete turns the chosen text into the value, with what is found in the cluster. It may be nil.
+	Complete func(chosen, saved string) string
 	// DependsOn names the variable from which this one is detected. If that changes, the saved value is ignored.
 	DependsOn string
 

@@ -22,6 +22,10 @@ func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	}
 	q.Files = append(usualDirs(v.Units), v.activeMarker(), v.fstabMark())
 	q.Files = append(q.Files, v.copyFiles(c)...)
+	q.Jobs = v.jobsQuestion()
+	if v.renews() {
+		q.Files = append(q.Files, v.RenewalHook())
+	}
 	if v.Units != nil {
 		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
 	}

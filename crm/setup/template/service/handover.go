@@ -24,6 +24,7 @@ func (v *Values) Plan(common *template.Planner) {
 	if p.Loaded || p.Lost || p.wasLoaded() {
 		p.checkNotRemoved()
 	}
+	p.planJobs()
 	p.PrepareMachines(p.prepareStorage)
 	if p.Loaded {
 		p.checkStored()
@@ -133,6 +134,7 @@ func (p planner) handOver() {
 	if len(p.v.dirsToSetAside()) > 0 {
 		p.Handover.After = append(p.Handover.After, p.setAsideStep(source))
 	}
+	p.Handover.After = append(p.Handover.After, p.jobSteps(source.Machine)...)
 	for _, m := range p.Cluster.Machines {
 		wouldRunUnprepared := p.LacksWatchdog(m) || p.Admits(m.Node) && p.Steps[m.Node] != nil
 		isOtherSource := p.Template.SavedAnswers(m)[fromVariable] == m.Node // its job replaces that record
@@ -182,6 +184,7 @@ func (p planner) fill(source, peer template.Side) {
 	h := p.Handover
 	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). No files are deleted on either machine.",
 		source.Node, formatSize(data), peer.Node, formatSize(dataOn(peer.Machine, dirs)))
+	h.Data += p.describeJobs(source.Machine)
 	h.Before = []template.Step{{
 		What:   "copy " + commaList(dirs) + " to the storage; then stop " + commaList(units) + ", and copy the last changes",
 		Action: fill, Downtime: p.downtime(source.Machine, dirs),

@@ -39,6 +39,9 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.RemovalMode) 
 	if p.getsData(here) {
 		r.After = append(r.After, p.settleStep(here))
 	}
+	if result == onStorage {
+		r.After = append(r.After, v.givenBack(nil)...)
+	}
 	freeing := unitRelease{Values: v, Freed: v.Taken(), RemoveDropIns: true}
 	what := "leave " + commaList(v.Taken()) + " to systemd, without starting anything"
 	if result != idle {
@@ -146,10 +149,9 @@ func (p planner) undoSteps(here template.Side, by template.RemovalMode) []templa
 
 // leaveStorage returns the last steps for a storage whose data this machine has got. ids are its resources.
 func (p planner) leaveStorage(here template.Side, ids []string) []template.Step {
-	return []template.Step{
+	return append(p.v.givenBack(nil),
 		p.retireStep(here, here.Node, "the data", nil),
-		{What: "stop and delete the storage's resources", Action: datastep.DeleteResources{IDs: ids}},
-	}
+		template.Step{What: "stop and delete the storage's resources", Action: datastep.DeleteResources{IDs: ids}})
 }
 
 func (p planner) settleStep(here template.Side) template.Step {

@@ -144,7 +144,7 @@ func (v *Values) Design() (template.Design, error) {
 		d.Caveat = "The cluster notices if " + unit + " dies, but not if it hangs. " +
 			"For that, add a check such as check=alive."
 	}
-	d.Units = v.memberUnits()
+	d.Units, d.SameFiles = v.memberUnits(), v.JobFiles
 	if d.Units != nil {
 		at := netip.AddrPortFrom(v.Address, v.Port)
 		d.Pages = inspect.PagesQuestion{Nodes: []string{v.From}, At: at, Check: string(v.Checked()), Units: d.Units}

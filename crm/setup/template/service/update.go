@@ -19,6 +19,7 @@ import (
 func (v *Values) UpdatedAnswers(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
 	answers := maps.Clone(changes)
 	answers[template.NameVariable] = v.Name
+	v.moveNewTimers(answers, t.LatestAnswers(c))
 	members := finder{v, c}.members()
 	if changes[unitsVariable] != "" && members != "" { // a unit such as postgresql may have new instances
 		answers[membersVariable] = members
@@ -63,6 +64,12 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	if hasOwnCopies && (mayBeUnfinished((*Values).Mounted) || v.hasOldCopies(p.Cluster, p.Cluster.Machine(p.Cluster.Here))) {
 		plan.After = append(plan.After, p.setAsideStep(p.Side(p.Cluster.Here)))
 	}
+	if v.changesOnlyJobs(u) {
+		plan.Effect = "The service is not interrupted."
+	}
+	if u.Active {
+		plan.After = append(plan.After, from.givenBack(v.Jobs)...)
+	}
 	if mustResume := u.Active && v.isPaused(p.Cluster); u.PeerUpdated && !mustResume { // the other machine changes the storage and the CIB
 		return
 	}
@@ -76,6 +83,7 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	})
 	p.checkUpdate(units)
 	plan.Warnings = append(plan.Warnings, p.checkClients(u)...)
+	p.checkJobsOf(added)
 	p.checkMovable(added, dropped)
 	p.checkAddedDirs(added, mounted, u.Given[fromVariable])
 	if mounted == nil {
@@ -86,8 +94,8 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 	pause, resume := p.pause(here, mounted)
 	// If the list of resources changes, the service is stopped meanwhile, with its storage still mounted. After an
 	// interrupted update, only the cluster's values show that it changes.
-	wanted := u.To.IDs("primitive")
-	needsPause := !slices.Equal(u.From.IDs("primitive"), wanted) || !slices.Equal(u.Stored.IDs("primitive"), wanted)
+	wanted := v.servingIDs(u.To)
+	needsPause := !slices.Equal(v.servingIDs(u.From), wanted) || !slices.Equal(v.servingIDs(u.Stored), wanted)
 	if needsPause || v.isPaused(p.Cluster) {
 		plan.After = slices.Insert(plan.After, afterTaking, resume)
 	}

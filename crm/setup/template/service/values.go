@@ -30,6 +30,9 @@ type Values struct {
 	From    string   // the machine whose data the service keeps
 	Members []Member // the units that the cluster runs for Units
 
+	Jobs     []string // the cron files and timers that follow the service
+	JobFiles []string // the scripts and other files that they need
+
 	// Only with exports.
 	Clients       []string
 	ExportOptions string
@@ -53,7 +56,7 @@ const (
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	f := finder{v, c}
 	return slices.Concat(v.subjectVariables(f), v.AddressVariables(c, form.ForNewMachine), v.serverVariables(f),
-		v.storageVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload))
+		v.jobVariables(f), v.storageVariables(c), v.Fencing.CrashVariables(c), v.FencingVariables(c, v.Workload))
 }
 
 var (
@@ -86,7 +89,7 @@ func (v *Values) subjectVariables(f finder) []form.Variable {
 		Find: f.dirs, FoundBy: "detected: where such units keep their data", Suggest: f.suggestedDirs,
 	}, {
 		Name: "except", Value: form.Bind(&v.Except, form.Or("none", form.List("paths or patterns", pattern))),
-		Meaning: "what the units write on each machine, and need not take along",
+		Meaning: "what the units write on each machine and need not take along, and the jobs that stay with their machine",
 		Default: "none", Asked: form.Never, BeforeInspection: true, Update: form.Changeable,
 	}}
 }

@@ -83,6 +83,9 @@ report() { echo "{ tail -n 1 $SHOP/var/data/orders || echo no data; } 2>/dev/nul
 
 edit_crontab() { echo "30 3 * * * $(report "$1")" | crontab -u "$1" -; }
 
+# edit_root_crontab mixes a job that uses the shop with one of the machine.
+edit_root_crontab() { printf '%s\n' 'SHELL=/bin/bash' "30 3 * * * $(report root)" '30 3 * * * touch /run/chore' | crontab -; }
+
 add_cron_job() { echo "30 3 * * * www-data $(report "report-$1")" >"/etc/cron.d/report-$1"; }
 
 # add_rsync_job and add_tar_timer are two usual backups: a mirror, and an archive for each of the last seven days.

@@ -5,4 +5,7 @@ if [ -e /etc/drbd.d/systole-{{.Names.Group}}.res ]; then
 fi
 {{- end}}
 rm -f {{.Answers}} {{.Record}} {{.Volume.MarkFile}} {{.Volume.MarkFile}}.fstab
+{{- if .Jobs}}
+rm -f {{.RenewalHook}}
+{{- end}}
 rmdir {{.Volume.Mount}} 2>/dev/null || true
