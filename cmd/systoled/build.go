@@ -48,6 +48,7 @@ import (
 	"systole/crm/service/secret"
 	"systole/crm/service/standby"
 	"systole/crm/service/standby/datasearch"
+	"systole/crm/service/standby/localaccounts"
 	"systole/crm/service/standby/samefiles"
 	"systole/crm/service/templatejob"
 	"systole/crm/service/validate"
@@ -103,7 +104,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	lookup := d.secrets.Agents(d.agents.Lookup)
 	d.mounts = mountguard.New(mountguard.Config{Name: d.id.Node, StateDir: d.conf.ClusterDir, Node: guardedNode{d}, Lookup: lookup, Log: d.log.With("part", "mounts")})
 	d.claims = d.newClaimer()
-	gate := &standby.Gate{}
+	localAccounts := &localaccounts.Machine{Node: d.id.Node, StateDir: d.conf.ClusterDir}
+	gate := &standby.Gate{OnMountChange: localAccounts.Forget}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
 		Fabric: d.gated, Clock: store.Boottime, BeatAlarm: alarm, LeaseEndAlarm: leaseEndAlarm, Timing: d.timing, Planner: plancache.Planner(controller.Scheduler()), Log: d.log,
@@ -160,10 +162,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	reporter := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
 	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: d.pairNetwork(), Data: data,
-		IsChanging: func() bool { return d.operations.HasRecord() }}
+		Accounts: localAccounts, IsChanging: func() bool { return d.operations.HasRecord() }}
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
-		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
+		Members: d.members, Peers: d.peerClient(), Accounts: localAccounts, Log: d.log.With("part", "files")}
 	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, WithSecrets: d.secrets.WithSecrets}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, HasLease: func() bool { return d.node.LeaseRemaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.AnnouncedProblems, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,

@@ -26,6 +26,7 @@ import (
 	"systole/crm/api/exit"
 	"systole/crm/consensus/store"
 	"systole/crm/service/standby/datasearch"
+	"systole/crm/service/standby/localaccounts"
 )
 
 func main() {
@@ -37,6 +38,8 @@ func main() {
 		os.Exit(deputyMain())
 	case datasearch.ChildName:
 		os.Exit(datasearch.RunChild())
+	case localaccounts.ChildName:
+		os.Exit(localaccounts.RunChild())
 	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -19,8 +19,6 @@ type DataService struct {
 	Units, Resources []string
 	// Listed are the mount points of its file systems, which fail over with it. Except are the paths that may stay behind.
 	Listed, Except []string
-
-	exports bool // it has an NFS export
 }
 
 // Key identifies the service's [LeftBehind] check.
@@ -58,8 +56,6 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 			isVolume := v.Site != (catalog.Site{}) && r.BaseID == v.Site.ID(catalog.Data)
 			switch {
 			case isVolume, !slices.Contains(r.Active, n.Index): // skip the template's underlying volume, and what does not run here
-			case agent.Type == "exportfs":
-				v.exports = true
 			case Mounts(agent):
 				if dir := MountPoint(agent, c.ev.Params(r.Index, n.Index)); dir != "" {
 					v.Listed = append(v.Listed, dir)
@@ -71,17 +67,6 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 		}
 	}
 	return v
-}
-
-// PersonalDirs returns the directories in which every file owner needs an account on the standby, as in a mail spool. These are
-// the directories of template services, except for NFS exports, whose files belong to accounts of the clients.
-func (c *Cluster) PersonalDirs(node string) (dirs []string) {
-	for _, v := range c.DataServices(node) {
-		if v.Site != (catalog.Site{}) && !v.exports {
-			dirs = append(dirs, v.Listed...)
-		}
-	}
-	return dirs
 }
 
 // MountsElsewhere reports whether a node runs a resource that may have mounted something in a place that the cluster does

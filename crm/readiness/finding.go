@@ -95,7 +95,9 @@ type Finding struct {
 	Runs bool
 	// Upgrading describes how the packages differ between two nodes whose files do.
 	Upgrading string `json:",omitempty"`
-	Verdict   Verdict
+	// OfAccounts is true if a [Files] check has found accounts that differ.
+	OfAccounts bool `json:",omitempty"`
+	Verdict    Verdict
 	// Confirmed is true for a fault that has lasted long enough to be a problem at once.
 	Confirmed bool `json:",omitempty"`
 	// PortIsOpen is true if a [Reachable] check has seen an open port, and nothing more.
@@ -209,6 +211,10 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = f.Node + " would not rejoin the cluster after a reboot"
 		p.Command = "systemctl enable systoled"
 		p.Remedy = fmt.Sprintf("Run %q on %s.", p.Command, f.Node)
+	case f.Check == Files && f.OfAccounts:
+		p.Summary = fmt.Sprintf("The accounts of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
+		p.Nodes, p.Command = []string{f.Peer, f.Node}, "crm cluster diff"
+		p.Remedy = fmt.Sprintf(`Review them with %q, then run "crm cluster copy" on the node where they were changed.`, p.Command)
 	case f.Check == Files:
 		p.Summary = fmt.Sprintf("The files of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
 		p.Nodes = []string{f.Peer, f.Node}

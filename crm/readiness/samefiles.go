@@ -9,6 +9,7 @@ import (
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
 	"systole/crm/planning/status"
+	"systole/crm/readiness/accounts"
 	"systole/crm/view/lists"
 	"systole/resources"
 	"systole/resources/servers"
@@ -62,6 +63,8 @@ type FileList struct {
 	Patterns []string
 	// Units has the resource's ID if it is a systemd unit or a web server, whose definition or configuration names further files.
 	Units []string
+	// Accounts is set if the resource is a file system. The owners of its files are compared too.
+	Accounts []accounts.Storage
 	// Nodes may run the resource. They are in the order of their names.
 	Nodes []string
 	index status.ResID
@@ -69,7 +72,7 @@ type FileList struct {
 
 // FileLists returns the lists of all resources. The list of a member adds to that of its group or clone.
 func (c *Cluster) FileLists() (lists []FileList) {
-	listed := map[string]bool{}
+	listed, services := map[string]bool{}, c.Catalog()
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
 		if r.Orphan || listed[r.BaseID] {
@@ -86,8 +89,9 @@ func (c *Cluster) FileLists() (lists []FileList) {
 		if namesFiles && c.hasOneConfiguration(r) && !c.mergedSetting(r).Only {
 			units = []string{r.BaseID}
 		}
-		if len(patterns)+len(units) > 0 {
-			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesToCompare(r), index: r.Index})
+		if owners := c.storageOf(r, services); len(patterns)+len(units)+len(owners) > 0 {
+			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Accounts: owners,
+				Nodes: c.nodesToCompare(r), index: r.Index})
 		}
 	}
 	return lists

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/config/model"
 	"systole/crm/planning/status"
+	"systole/crm/readiness/accounts"
 	"systole/resources"
 )
 
@@ -22,6 +23,7 @@ type Task struct {
 	Peer     string
 	Patterns []string
 	Units    []string // as in [FileList]
+	Accounts []accounts.Storage
 	// Runs is true if the resource already runs on this node. Peer is then the node with its primary or its virtual IP, or "".
 	Runs bool
 	// Targets is set only for a fence device. The check then asks the device for the power state of these nodes.
@@ -78,8 +80,11 @@ func (c *Cluster) comparisons(here *status.Node) (tasks []Task) {
 				peer = n
 			}
 		}
-		if peer != nil {
-			tasks = append(tasks, Task{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns, Units: l.Units})
+		// Storage that is mounted nowhere has no owners to find. The check returns, and runs at once, when it is mounted.
+		mounted := slices.DeleteFunc(l.Accounts, func(s accounts.Storage) bool { return s.Holder == "" })
+		if peer != nil && len(l.Patterns)+len(l.Units)+len(mounted) > 0 {
+			tasks = append(tasks, Task{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns, Units: l.Units,
+				Accounts: mounted})
 		}
 	}
 	return tasks

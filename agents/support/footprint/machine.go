@@ -14,7 +14,7 @@ import (
 	"systole/agents/support/process"
 )
 
-// This file inspects programs, kernel modules, routes and the owners of files. It changes nothing.
+// This file inspects programs, kernel modules and routes. It changes nothing.
 
 // Program returns the path of an installed program; "" if there is none.
 func Program(name string) string {
@@ -71,29 +71,6 @@ func find(ctx context.Context, dir string, expression ...string) string {
 	defer cancel()
 	exit, _ := process.Run(ctx, process.Command{Path: Program("find"), Args: append([]string{"-H", dir, "-xdev"}, expression...)})
 	return string(exit.Stdout)
-}
-
-// Owners returns the UIDs, by name, of the users who own something in the top two levels of a directory.
-func Owners(ctx context.Context, dir string) map[string]string {
-	return owners(ctx, dir, "-uid", `%u %U\n`)
-}
-
-// Groups is like [Owners] for groups. It skips a group that is named after the file's owner.
-func Groups(ctx context.Context, dir string) map[string]string {
-	return owners(ctx, dir, "-gid", `%g %G %u\n`)
-}
-
-// owners maps names to IDs, from lines "NAME ID …" that find prints. It skips a line in which NAME occurs again: an ID without a
-// name, or a group named after the file's owner. It also skips a last line that the timeout has cut off.
-func owners(ctx context.Context, dir, test, format string) map[string]string {
-	all := map[string]string{}
-	for line := range strings.Lines(find(ctx, dir, "-maxdepth", "2", "!", test, "0", "-printf", format)) {
-		words := strings.Fields(line)
-		if wanted := len(words) >= 2 && !slices.Contains(words[1:], words[0]); wanted && strings.HasSuffix(line, "\n") {
-			all[words[0]] = words[1]
-		}
-	}
-	return all
 }
 
 // HasDefaultRoute reports whether any table has a default route for an address's family. If that is unknown, it is true.

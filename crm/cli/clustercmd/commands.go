@@ -33,12 +33,14 @@ func Commands() []*shell.Command {
 			Long: "Without paths, the command compares the files that agents name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"The exit status is 1 if files differ, and 69 if a node could not be compared."},
-		{Name: "copy", Args: "[--from NODE] [--to NODE] [--yes] [--resource RESOURCE | PATH…]", Short: "Copy files to other nodes, keeping the old versions", Max: -1,
+		{Name: "copy", Args: "[--from NODE] [--to NODE] [--force] [--yes] [--resource RESOURCE | PATH…]", Short: "Copy files to other nodes, keeping the old versions", Max: -1,
 			Flags: clusterCopyFlags, Run: clusterCopy, Example: "crm cluster copy\ncrm cluster copy --from a --to b /etc/apache2",
 			Long: "Without paths, the command copies the files that agents and units name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target. " +
-				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone."},
+				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone. " +
+				"Without paths, the accounts that own a service's files are copied too. " +
+				"The exit status is 107 if one is left out, because its number is taken or it was changed later on the target."},
 		fencingCommand(),
 		mirrorCommand(),
 		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.ByPosition(shell.Services, shell.Words()),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -15,7 +16,7 @@ import (
 	"systole/crm/view/display"
 )
 
-// This file implements "crm cluster diff" and "copy", which keep the services' configuration files equal on all nodes.
+// This file implements "crm cluster diff" and "copy", which keep the services' configuration files and accounts equal on all nodes.
 
 func clusterDiffFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", "the source `NODE` (default: this node)")
@@ -25,6 +26,7 @@ func clusterDiffFlags(fs *pflag.FlagSet) {
 
 func clusterCopyFlags(fs *pflag.FlagSet) {
 	clusterDiffFlags(fs)
+	fs.Bool("force", false, "also undo changes that were made later to the target's accounts")
 	fs.BoolP("yes", "y", false, "do not ask for confirmation")
 }
 
@@ -33,6 +35,10 @@ type fileComparison struct {
 	From  string           `json:"from"`
 	To    string           `json:"to"`
 	Files []fileDifference `json:"files"`
+	// Accounts are the users and groups of the services that differ.
+	Accounts []accountDifference `json:"accounts,omitempty"`
+	// Unchecked has the reasons why further accounts may differ.
+	Unchecked []string `json:"unchecked,omitempty"`
 	// Error is the reason why the nodes could not be compared.
 	Error string `json:"error,omitempty"`
 }
@@ -44,6 +50,14 @@ type fileDifference struct {
 	Difference string `json:"difference"`
 	// Lines are the lines that only one node has, as "node:number: text". Private files have none.
 	Lines []string `json:"lines,omitempty"`
+}
+
+// accountDifference is a user or group that differs between two nodes.
+type accountDifference struct {
+	// Account is "user NAME" or "group NAME".
+	Account string `json:"account"`
+	// Difference is a description for people, such as "does not exist on b".
+	Difference string `json:"difference"`
 }
 
 // compareFiles completes a request from the command line, and sends it.
@@ -76,16 +90,21 @@ func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, e
 	if err != nil {
 		return nil, err
 	}
+	isPending := func(a samefiles.Accounts) bool { return a.IsPending }
 	for _, comparison := range all {
 		shown := fileComparison{From: comparison.From, To: comparison.To, Error: comparison.Error}
 		for _, d := range comparison.Differences {
 			shown.Files = append(shown.Files, fileDifference{Path: d.Path, Difference: comparison.Describe(d), Lines: d.Lines})
 		}
+		for _, change := range comparison.AccountChanges() {
+			shown.Accounts = append(shown.Accounts, accountDifference{string(change.Name), change.Difference})
+		}
+		shown.Unchecked = comparison.UncheckedAccounts()
 		answer = append(answer, shown)
 		switch {
-		case comparison.Error != "":
+		case comparison.Error != "", slices.ContainsFunc(comparison.Accounts, isPending):
 			exitStatus = exit.With(exit.Unavailable, shell.ErrStatusOnly)
-		case shown.Files != nil && exitStatus == nil:
+		case (shown.Files != nil || shown.Accounts != nil) && exitStatus == nil:
 			exitStatus = exit.With(exit.Error, shell.ErrStatusOnly)
 		}
 	}
@@ -108,8 +127,21 @@ func printFileComparisons(c *shell.Call, all []fileComparison) error {
 				c.IO.Printf("    %s\n", display.Folded(line))
 			}
 		}
+		if found.Accounts != nil {
+			c.IO.Printf("The accounts on %s and %s differ:\n", found.From, found.To)
+		}
+		for _, a := range found.Accounts {
+			c.IO.Printf("  %s\n", display.Folded(a.Account+": "+a.Difference))
+		}
+		printUnchecked(c, found.Unchecked)
 	}
 	return nil
+}
+
+func printUnchecked(c *shell.Call, reasons []string) {
+	for _, reason := range reasons {
+		c.IO.Printf("Not checked: %s.\n", display.Folded(reason))
+	}
 }
 
 func clusterCopy(ctx context.Context, c *shell.Call) error {
@@ -122,8 +154,16 @@ func clusterCopy(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	var failures []error
+	force, _ := c.Flags.GetBool("force")
 	for _, found := range all {
-		failures = append(failures, copyFiles(ctx, c, client, found))
+		printUnchecked(c, found.UncheckedAccounts())
+		withheld := found.Withhold(force || c.Force())
+		if withheld == nil || !found.IsEmpty() {
+			failures = append(failures, copyFiles(ctx, c, client, found))
+		}
+		for _, reason := range withheld {
+			failures = append(failures, exit.Errorf(exit.Unsafe, "not copied to %s: %s", found.To, display.Folded(reason)))
+		}
 	}
 	return errors.Join(failures...)
 }
@@ -133,11 +173,14 @@ func copyFiles(ctx context.Context, c *shell.Call, client *api.Client, compariso
 	if comparison.Error != "" {
 		return exit.Errorf(exit.Unavailable, "nothing was copied to %s: %s", comparison.To, comparison.Error)
 	}
-	if len(comparison.Differences) == 0 {
+	if comparison.IsEmpty() {
 		c.IO.Printf("The files on %s and %s are already the same.\n", comparison.From, comparison.To)
 		return nil
 	}
 	c.IO.Printf("Changes on %s:\n", comparison.To)
+	for _, change := range comparison.AccountChanges() {
+		c.IO.Printf("  %s\n", display.Folded(change.String()))
+	}
 	for _, d := range comparison.Differences {
 		c.IO.Printf("  %s\n", display.Folded(fileChange(comparison, d)))
 	}

@@ -1,14 +1,10 @@
 package inspect
 
 import (
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,9 +22,11 @@ type Dir struct {
 	// BusyBytes is the part of Bytes in files that have just changed. SurveyTime is how long it took to look at all files.
 	BusyBytes  int64         `json:"busy_bytes,omitempty"`
 	SurveyTime time.Duration `json:"survey_time,omitempty"`
-	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
-	Users  []string `json:"users"`
-	Groups []string `json:"groups"`
+	// Users and Groups own files, appear in their ACLs or have their home here. They are complete, whatever Partial says,
+	// unless OwnersUnknown gives a reason. Numbers without a local name are left out.
+	Users         []string `json:"users"`
+	Groups        []string `json:"groups"`
+	OwnersUnknown string   `json:"owners_unknown,omitempty"`
 	// Links maps up to maxLinks symbolic links to their targets, which are directories outside this one.
 	Links map[string]string `json:"links"`
 }
@@ -62,29 +60,16 @@ func dirs(paths []string) map[string]Dir {
 
 type dirSurvey struct {
 	Dir
-	top        string
-	end        time.Time
-	uids, gids map[uint32]bool
-	counted    map[uint64]bool // the inodes with several hard links that were already counted
+	top     string
+	end     time.Time
+	counted map[uint64]bool // the inodes with several hard links that were already counted
 }
 
 func surveyDir(top string, end time.Time) Dir {
-	s := dirSurvey{Dir{Links: map[string]string{}}, top, end, map[uint32]bool{}, map[uint32]bool{}, map[uint64]bool{}}
+	s := dirSurvey{Dir{Links: map[string]string{}}, top, end, map[uint64]bool{}}
 	if err := filepath.WalkDir(top, s.visit); err != nil {
 		s.Blocker = err.Error()
 	}
-	for uid := range s.uids {
-		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
-			s.Users = append(s.Users, u.Username)
-		}
-	}
-	for gid := range s.gids {
-		if g, err := user.LookupGroupId(strconv.Itoa(int(gid))); err == nil {
-			s.Groups = append(s.Groups, g.Name)
-		}
-	}
-	slices.Sort(s.Users)
-	slices.Sort(s.Groups)
 	return s.Dir
 }
 
@@ -111,9 +96,6 @@ func (s *dirSurvey) visit(path string, entry fs.DirEntry, err error) error {
 	case entry.Type().IsRegular():
 		s.count(st)
 	}
-	s.uids[st.Uid] = true
-	s.gids[st.Gid] = true
-	s.noteACLs(path)
 	return nil
 }
 
@@ -140,28 +122,5 @@ func (s *dirSurvey) noteLink(path string) {
 	relative, _ := filepath.Rel(s.top, target)
 	if err == nil && !filepath.IsLocal(relative) {
 		s.Links[path] = target
-	}
-}
-
-func (s *dirSurvey) noteACLs(path string) {
-	var acl [4096]byte
-	for _, name := range []string{"system.posix_acl_access", "system.posix_acl_default"} {
-		if size, err := unix.Lgetxattr(path, name, acl[:]); err == nil {
-			addACLEntries(acl[:size], s.uids, s.gids)
-		}
-	}
-}
-
-// addACLEntries adds the named users and groups of a POSIX ACL, in the kernel's xattr format, to uids and gids.
-func addACLEntries(acl []byte, uids, gids map[uint32]bool) {
-	const header, entry, namedUser, namedGroup = 4, 8, 0x02, 0x08
-	for at := header; at+entry <= len(acl); at += entry {
-		id := binary.LittleEndian.Uint32(acl[at+4:])
-		switch binary.LittleEndian.Uint16(acl[at:]) {
-		case namedUser:
-			uids[id] = true
-		case namedGroup:
-			gids[id] = true
-		}
 	}
 }

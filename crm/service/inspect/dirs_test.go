@@ -28,31 +28,22 @@ func TestDirs(t *testing.T) {
 }
 
 const (
-	someACL  = "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x04\x00\x21\x00\x00\x00" + "\x08\x00\x04\x00\x04\x00\x00\x00"
 	someDump = "resource r {\n  on a {\n    device /dev/drbd4 minor 4;\n    address ipv6 [fd00::1]:7792;\n  }\n}\n"
 )
 
 func TestStorageFormats(t *testing.T) {
-	uids, gids := map[uint32]bool{}, map[uint32]bool{}
-	addACLEntries([]byte(someACL), uids, gids)
-	if len(uids) != 1 || !uids[33] || !gids[4] {
-		t.Errorf("users %v, groups %v", uids, gids)
-	}
 	if got := parseMirrors(someDump); !reflect.DeepEqual(got, Mirrors{[]int{4}, []int{7792}}) {
 		t.Errorf("got %v", got)
 	}
 }
 
 func FuzzStorageFormats(f *testing.F) {
-	f.Add(someACL)
 	f.Add(someDump)
 	f.Fuzz(func(t *testing.T, text string) {
-		ids := map[uint32]bool{}
-		addACLEntries([]byte(text), ids, ids)
 		var superblock [superblockSize]byte
 		copy(superblock[:], text)
 		_, isExt4 := parseSuperblock(superblock)
-		if len(ids) > len(text)/8 || len(parseMirrors(text).Minors) > strings.Count(text, "minor") || isExt4 && !strings.Contains(text, "\x53\xef") {
+		if len(parseMirrors(text).Minors) > strings.Count(text, "minor") || isExt4 && !strings.Contains(text, "\x53\xef") {
 			t.Errorf("more was found than %q has", text)
 		}
 	})

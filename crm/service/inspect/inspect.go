@@ -29,6 +29,7 @@ import (
 	"systole/crm/readiness/jobs"
 	"systole/crm/service/rpc"
 	"systole/crm/service/standby/datasearch"
+	"systole/crm/service/standby/localaccounts"
 )
 
 const (
@@ -49,7 +50,7 @@ type Questions struct {
 	Addresses []netip.Addr `json:"addresses"` // addresses that no other host should have
 	Hosts     []string     `json:"hosts"`     // hosts that should answer: an ADDRESS is pinged, a HOST:PORT is connected to
 
-	Groups   []string `json:"groups,omitempty"`
+	Groups   []string `json:"groups,omitempty"` // only the command of release 1.5.0 asks
 	Dirs     []string `json:"dirs,omitempty"`
 	Services []string `json:"services,omitempty"` // units to expand to those that really run
 	Volumes  []string `json:"volumes,omitempty"`  // disks on which to look for an ext4 file system
@@ -102,6 +103,9 @@ type Machine struct {
 	Volumes  map[string]Volume    `json:"volumes"`
 	Mirrors  Mirrors              `json:"mirrors"`
 	Exports  []string             `json:"exports"`
+
+	// Accounts is nil unless the questions name Services and Dirs. Releases up to 1.5.0 report none.
+	Accounts *Accounts `json:"accounts,omitempty"`
 
 	Trials []TrialResult `json:"trials,omitempty"`
 	Writes Writes        `json:"writes,omitzero"`
@@ -158,6 +162,7 @@ type Local struct {
 	Data     *datasearch.Searcher
 	// IsChanging reports whether an operation runs on this machine. It may be nil.
 	IsChanging func() bool
+	Accounts   *localaccounts.Machine
 }
 
 // Inspect answers the questions for this machine.
@@ -189,6 +194,7 @@ func (l Local) collect(ctx context.Context, q Questions) (Machine, error) {
 		}
 	}
 	m.Dirs = dirs(q.Dirs)
+	l.addAccounts(ctx, q, &m)
 	m.Writes = l.writes(ctx, q, m.Services)
 	m.Jobs = l.jobs(ctx, q.Jobs)
 	m.Volumes = volumes(q.Volumes)

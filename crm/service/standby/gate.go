@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/consensus/wake"
 	"systole/crm/control/fencing"
+	"systole/crm/readiness"
 	"systole/resources"
 )
 
@@ -33,6 +34,9 @@ type Lookup = func(resources.AgentID) (resources.Agent, error)
 // nothing but recurring monitors and slow operations of other agents. Run all real operations through [Gate.Agents] and
 // [Gate.Fencer], and give the same Gate to the [Checker]. The zero value is ready, and it is safe for concurrent use.
 type Gate struct {
+	// OnMountChange is called before a file system is mounted or unmounted, and again afterwards. It may be nil.
+	OnMountChange func()
+
 	mu          sync.Mutex
 	operations  []*operation // in progress
 	lastEnded   time.Time    // of an operation
@@ -94,6 +98,11 @@ func (a gated) Execute(ctx context.Context, op resources.Op) resources.Result {
 			v.yieldTo(ctx, op)
 		}
 		defer end()
+	}
+	isStartOrStop := op.Action == resources.ActionStart || op.Action == resources.ActionStop
+	if isStartOrStop && readiness.Mounts(op.Agent) && a.gate.OnMountChange != nil {
+		a.gate.OnMountChange()
+		defer a.gate.OnMountChange()
 	}
 	if op.Action == resources.ActionStart {
 		a.gate.announceStart(ctx, op.Resource)

@@ -183,12 +183,20 @@ func lacksValidation(ctx context.Context, agent resources.Agent) bool {
 func (in *inspector) compareFiles(ctx context.Context, task readiness.Task) readiness.Finding {
 	f := readiness.Finding{Key: task.Key, Node: in.Node, Peer: task.Peer}
 	in.watchdog.limitToFileReads()
-	found, err := in.Compare(ctx, task.Peer, in.Node, samefiles.Scope{Patterns: task.Patterns, Units: task.Units}.In(in.cluster))
+	scope := samefiles.Scope{Patterns: task.Patterns, Units: task.Units, Accounts: task.Accounts}
+	found, err := in.Compare(ctx, task.Peer, in.Node, scope.In(in.cluster))
 	switch {
 	case errors.Is(err, samefiles.ErrNoAnswer):
 		return f.With(readiness.Unanswered, err.Error())
 	case err != nil:
 		return f.With(readiness.Unreadable, err.Error())
+	case len(found.AccountChanges()) > 0:
+		f.OfAccounts = true
+		var parts []string
+		for _, change := range found.AccountChanges() {
+			parts = append(parts, change.Describe())
+		}
+		return f.With(readiness.Faulty, joinFirst(parts, ", "))
 	case len(found.Differences) > 0:
 		f.Upgrading = in.checker.Upgrading(ctx, task.Peer, in.Node)
 		var parts []string
@@ -196,6 +204,13 @@ func (in *inspector) compareFiles(ctx context.Context, task readiness.Task) read
 			parts = append(parts, difference.Path+" ("+found.Describe(difference)+")")
 		}
 		return f.With(readiness.Faulty, joinFirst(parts, ", "))
+	}
+	for _, compared := range found.Accounts {
+		if compared.IsPending {
+			return f.With(readiness.Unanswered, compared.Unchecked)
+		} else if compared.Unchecked != "" {
+			return f.With(readiness.NotChecked, compared.Unchecked)
+		}
 	}
 	return f.With(readiness.Passed, "")
 }

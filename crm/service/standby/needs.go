@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"os/user"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,7 +13,7 @@ import (
 	"systole/crm/readiness"
 )
 
-// This file compares what a resource uses on its active node (ports, kernel modules, programs, UIDs, a default route)
+// This file compares what a resource uses on its active node (ports, kernel modules, programs, a default route)
 // with what this node offers. No agent can validate that.
 
 const needsTimeout = turnTimeout + 5*time.Second
@@ -25,11 +22,6 @@ const needsTimeout = turnTimeout + 5*time.Second
 type needs struct {
 	Ports             []netip.AddrPort `json:",omitempty"`
 	Modules, Programs []string         `json:",omitempty"`
-	// Owners and Groups map the names of the owners of the files on its file system to their UIDs and GIDs.
-	Owners map[string]string `json:",omitempty"`
-	Groups map[string]string `json:",omitempty"`
-	// Persons is true if even the human users among the Owners need an account on the standby, as for a mail server.
-	Persons bool `json:",omitempty"`
 	// DefaultRoute is true if the resource is a virtual IP, and its node has a default route.
 	DefaultRoute bool `json:",omitempty"`
 }
@@ -45,11 +37,8 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 	collect := func(ctx context.Context) {
 		listeners := footprint.Listeners()
 		cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
-		accountDirs := cluster.PersonalDirs(c.cfg.Node)
 		for _, res := range cluster.ActiveResources(c.cfg.Node) {
-			n := needsOf(ctx, res, listeners)
-			n.Persons = slices.Contains(accountDirs, res.MountPoint)
-			all[res.Resource] = n
+			all[res.Resource] = needsOf(ctx, res, listeners)
 		}
 		for _, f := range cluster.VirtualIPs() {
 			all[f.Resource] = needs{DefaultRoute: footprint.HasDefaultRoute(f.Address)}
@@ -76,10 +65,6 @@ func needsOf(ctx context.Context, res readiness.ActiveResource, listeners []foot
 	if res.CertbotDir != "" && footprint.Renews(ctx, res.CertbotDir) {
 		n.Programs = append(n.Programs, "certbot")
 	}
-	if res.MountPoint != "" {
-		n.Owners = footprint.Owners(ctx, res.MountPoint)
-		n.Groups = footprint.Groups(ctx, res.MountPoint)
-	}
 	return n
 }
 
@@ -98,8 +83,7 @@ func (in *inspector) addUnmetNeeds(ctx context.Context, task readiness.Task, fou
 	if err != nil {
 		return found.With(readiness.Unanswered, "its files and programs are not known: "+err.Error())
 	}
-	lacks := slices.Concat(missingSoftware(ctx, n, task.Peer), mismatchedOwners(n, task.Peer), mismatchedGroups(n, task.Peer),
-		in.takenPorts(n, task), in.missingRoute(n, task), unmet)
+	lacks := slices.Concat(missingSoftware(ctx, n, task.Peer), in.takenPorts(n, task), in.missingRoute(n, task), unmet)
 	if len(lacks) > 0 {
 		return found.With(readiness.Lacking, strings.Join(lacks, "; "))
 	}
@@ -127,38 +111,6 @@ func missingSoftware(ctx context.Context, n needs, active string) (lacks []strin
 	for _, name := range n.Programs {
 		if footprint.Program(name) == "" {
 			lacks = append(lacks, fmt.Sprintf("%s, which %s uses, is not installed", name, active))
-		}
-	}
-	return lacks
-}
-
-// firstPerson is UID_MIN of login.defs(5), where human users begin. Most services work without the account of such a user.
-const firstPerson = 1000
-
-// mismatchedOwners describes the users that own shared files on the active node, but are missing here or have another UID.
-func mismatchedOwners(n needs, active string) (lacks []string) {
-	for _, name := range slices.Sorted(maps.Keys(n.Owners)) {
-		there, _ := strconv.Atoi(n.Owners[name])
-		here, err := user.Lookup(name)
-		switch {
-		case err != nil && (there < firstPerson || n.Persons):
-			lacks = append(lacks, fmt.Sprintf("the user %s does not exist, but owns shared files as UID %d on %s", name, there, active))
-		case err == nil && here.Uid != n.Owners[name]:
-			lacks = append(lacks, fmt.Sprintf("the user %s has UID %s, but owns shared files as UID %d on %s", name, here.Uid, there, active))
-		}
-	}
-	return lacks
-}
-
-func mismatchedGroups(n needs, active string) (lacks []string) {
-	for _, name := range slices.Sorted(maps.Keys(n.Groups)) {
-		there, _ := strconv.Atoi(n.Groups[name])
-		here, err := user.LookupGroup(name)
-		switch {
-		case err != nil && there < firstPerson:
-			lacks = append(lacks, fmt.Sprintf("the group %s does not exist, but owns shared files as GID %d on %s", name, there, active))
-		case err == nil && here.Gid != n.Groups[name]:
-			lacks = append(lacks, fmt.Sprintf("the group %s has GID %s, but owns shared files as GID %d on %s", name, here.Gid, there, active))
 		}
 	}
 	return lacks

@@ -57,7 +57,7 @@ func TestStandbyOfASite(t *testing.T) {
 		drive.Moved("/usr/lib/apache2/modules/mod_rewrite.so", "mod_rewrite.so"),
 		drive.Moved("/etc/ssl/shop/cert", "/etc/ssl/shop/cert"),
 		drive.Moved("/usr/bin/certbot", "certbot, which a uses, is not installed"),
-		drive.Decay{Spoil: "sed -i.bak 's/^mysql:x:[0-9]*/mysql:x:777/' /etc/passwd", Repair: "mv /etc/passwd.bak /etc/passwd", Says: "the user mysql has UID 777"},
+		drive.Decay{Spoil: "sed -i.bak 's/^mysql:x:[0-9]*/mysql:x:777/' /etc/passwd", Repair: "mv /etc/passwd.bak /etc/passwd", Says: "the user mysql has UID"},
 		drive.Decay{Spoil: "systemd-run -u squatter php -S 0.0.0.0:80; until ss -ltn | grep ':80 '; do sleep 0.2; done", Repair: "systemctl stop squatter", Says: "port 80 is in use by php"},
 		drive.Decay{Spoil: "crm -w resource ban site b", Repair: "crm -w resource clear site", Says: "cli-ban-site-on-b"},
 		drive.Decay{Spoil: "echo forgotten" + setPassword, Repair: "echo " + line.SwitchPassword + setPassword + "; crm resource cleanup power",

@@ -40,7 +40,7 @@ func TestOffice(t *testing.T) {
 	t.Log("a new mail user")
 	run(t, p.a, "useradd -u 1002 late; install -o late -m 600 /dev/null /var/mail/late")
 	p.say(p.a, "! crm health --check", "the user late does not exist")
-	run(t, p.b, "useradd -u 1002 late")
+	run(t, p.a, "crm cluster copy --yes")
 
 	t.Log("a daemon behind an init script dies")
 	run(t, p.a, "kill -9 $(</run/dhcpd.pid)")

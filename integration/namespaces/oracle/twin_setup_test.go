@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -152,9 +151,6 @@ func (s *sides) setUpVIP() {
 	s.t.Log(s.pair.machines[0].run(asOwner("crm template vip --apply --yes address=$ADDRESS service=$SERVER tiebreaker=none")))
 }
 
-// printedAccounts matches the commands with which a refusal of the template tells the owner to make accounts.
-var printedAccounts = regexp.MustCompile(`(?m)\b(group|user)add -.*$`)
-
 // setUpService begins with a machine that has been a lone server, and another that has only the packages.
 func (s *sides) setUpService() {
 	twin, a, b := s.twin.machines[0], s.pair.machines[0], s.pair.machines[1]
@@ -177,11 +173,6 @@ func (s *sides) setUpService() {
 	// The machines share a kernel, so the disk may seem to be in use while the other one inspects it.
 	if !within(timeout, func() bool {
 		out, err = a.try(asOwner("set_up_service " + s.pair.disk))
-		commands := printedAccounts.FindAllString(out, -1)
-		slices.Sort(commands) // groupadd comes first
-		for _, command := range commands {
-			s.t.Log(describe(b.try("set -x; " + command)))
-		}
 		return err == nil
 	}) {
 		s.t.Fatalf("the service cannot be set up:\n%s", describe(out, err))

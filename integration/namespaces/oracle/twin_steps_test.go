@@ -207,7 +207,7 @@ func (s *sides) move(command, release string) (finish func() error, err error) {
 
 // reconcile makes the pair like its twin again, as far as the differences call for it, so that one fault does not hide the next.
 func (s *sides) reconcile(differences []difference) {
-	twin, first := s.twin.machines[0], s.pair.machines[0]
+	twin := s.twin.machines[0]
 	for _, d := range differences {
 		if d.kind == copyMissing || d.kind == backendInput {
 			s.known[d.subject] = d.kind
@@ -215,12 +215,6 @@ func (s *sides) reconcile(differences []difference) {
 	}
 	has := func(wanted ...kind) bool {
 		return slices.ContainsFunc(differences, func(d difference) bool { return slices.Contains(wanted, d.kind) })
-	}
-	if has(loginRefused, loginAdmitted) {
-		s.copyToPair(twin, "/etc/passwd", "/etc/shadow", "/etc/group")
-	}
-	if has(hostKeyChanged) {
-		s.copyToPair(first, "/etc/ssh/ssh_host_ed25519_key", "/etc/ssh/ssh_host_ed25519_key.pub")
 	}
 	if has(pageFails, pageDiffers, pageExposed, stepFails) {
 		s.copyToPair(twin, "/etc/letsencrypt/live/shop/fullchain.pem", "/etc/letsencrypt/live/shop/privkey.pem")

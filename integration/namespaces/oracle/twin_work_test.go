@@ -70,7 +70,7 @@ var (
 var (
 	limitRate   = &work{name: "limit_rate", layouts: allLayouts, weight: 1, from: whileOpen, to: restricted}
 	addSite     = &work{name: "add_site", layouts: allLayouts, weight: 1, prefix: "site", to: open}
-	addAccount  = &work{name: "add_account", layouts: onlyService, weight: 1, when: anyTime, place: onEachMachine, prefix: "customer", to: canLogIn}
+	addAccount  = &work{name: "add_account", layouts: onlyService, weight: 1, when: anyTime, prefix: "customer", to: canLogIn}
 	passNight   = &work{name: "pass_night", layouts: dataLayouts, weight: 7, place: byItself}
 	largeUpload = &work{name: "large_upload", layouts: dataLayouts, weight: 1, place: byItself}
 )
@@ -92,7 +92,7 @@ var works = []*work{
 	largeUpload,
 	passNight,
 	addAccount,
-	{name: "retire_account", layouts: onlyService, weight: 1, place: onEachMachine, from: []condition{canLogIn}, to: retired},
+	{name: "retire_account", layouts: onlyService, weight: 1, from: []condition{canLogIn}, to: retired},
 	{name: "edit_crontab", layouts: onlyService, weight: 1, when: anyTime, place: withData, from: []condition{canLogIn}, to: canLogIn},
 	{name: "add_cron_job", layouts: onlyLampPair, weight: 1, place: onEachMachine},
 	{name: "add_rsync_job", layouts: onlyService, when: beforeSetup},

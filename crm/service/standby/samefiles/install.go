@@ -18,6 +18,8 @@ type installation struct {
 	fetch func(readRequest) (file, error) // from the source
 	// wanted has the new version of each path, and old has the versions that the copy replaces or removes.
 	wanted, old map[string]file
+	// hasNewAccounts is true if accounts have been copied since the comparison, so that owners may have other names.
+	hasNewAccounts bool
 }
 
 // prepare reads both versions of everything, and changes nothing.
@@ -57,6 +59,9 @@ func (in *installation) prepareOld(d Difference) error {
 		return fmt.Errorf("%s is behind the link %s, which differs too; copy the link first", d.Path, dir)
 	}
 	old, err := in.read(d.Path)
+	if in.hasNewAccounts {
+		d.To.User, d.To.Group = old.User, old.Group
+	}
 	switch {
 	case err != nil:
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/readiness"
+	"systole/crm/readiness/accounts"
 )
 
 // This file works out which paths "crm cluster diff" and "crm cluster copy" compare between which nodes.
@@ -22,6 +23,8 @@ type Request struct {
 	Paths []string
 	// Resource restricts the default paths to those of one resource or group. With To, it does not matter where that may run.
 	Resource string `json:",omitempty"`
+	// Accounts replaces the cluster's lists, for a template whose resources may not exist yet. It needs To.
+	Accounts []accounts.Storage `json:",omitempty"`
 	// Display is true for "diff" and false for "copy". It adds the differing lines, and covers resources that cannot run on From.
 	Display bool
 }
@@ -33,7 +36,9 @@ func (p pairing) compare(q pairing) int {
 }
 
 // isForAllFiles reports whether the user has left it to the cluster which files are compared.
-func (r Request) isForAllFiles() bool { return len(r.Paths) == 0 && r.Resource == "" }
+func (r Request) isForAllFiles() bool {
+	return len(r.Paths) == 0 && r.Resource == "" && r.Accounts == nil
+}
 
 // fileLists returns the configured lists that the request concerns.
 func (r Request) fileLists(c *readiness.Cluster) ([]readiness.FileList, error) {
@@ -61,6 +66,9 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 	if len(r.Paths) > 0 {
 		lists = r.namedLists(lists, workers)
 	}
+	if r.Accounts != nil {
+		lists = []readiness.FileList{{Accounts: r.Accounts, Nodes: []string{r.From, r.To}}}
+	}
 	if len(lists) == 0 {
 		return nil, usageError("no files are listed: name a path, or set the meta attribute same-files of a resource")
 	}
@@ -76,7 +84,8 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 		for _, to := range l.Nodes {
 			if to != from && (r.To == "" || r.To == to) {
 				pair := pairing{from, to}
-				all[pair] = Scope{Patterns: append(all[pair].Patterns, l.Patterns...), Units: append(all[pair].Units, l.Units...)}
+				all[pair] = Scope{Patterns: append(all[pair].Patterns, l.Patterns...), Units: append(all[pair].Units, l.Units...),
+					Accounts: append(all[pair].Accounts, l.Accounts...)}
 			}
 		}
 	}

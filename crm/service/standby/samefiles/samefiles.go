@@ -77,6 +77,7 @@ func (d Difference) contentsDiffer() bool {
 type Comparison struct {
 	From, To    string
 	Differences []Difference
+	Accounts    []Accounts `json:",omitempty"`
 	// DocumentRoots are those that were compared. Only the node that has made the comparison has them.
 	DocumentRoots []string `json:"-"`
 	// Error describes why the nodes could not be compared.

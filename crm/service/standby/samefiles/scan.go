@@ -45,11 +45,11 @@ type tree struct {
 	root     string   // a prefix for all paths; empty except in tests
 	excluded []string // directories that are never read; with the root prefix, and with links resolved
 	excepted []string // patterns of the files that may differ between nodes
-	accounts accounts
+	owners   ownerNames
 }
 
 func newTree(root string, excluded, excepted []string) *tree {
-	t := &tree{root: root, excepted: excepted, accounts: accounts{map[uint32]string{}, map[uint32]string{}}}
+	t := &tree{root: root, excepted: excepted, owners: ownerNames{map[uint32]string{}, map[uint32]string{}}}
 	for _, dir := range excluded {
 		t.excluded = append(t.excluded, Resolve(root+dir))
 	}
@@ -225,7 +225,7 @@ func (t *tree) read(path string) (f file, err error) {
 	}
 	stat := info.Sys().(*syscall.Stat_t)
 	f.Mode = stat.Mode &^ syscall.S_IFMT
-	f.User, f.Group = t.accounts.names(stat.Uid, stat.Gid)
+	f.User, f.Group = t.owners.names(stat.Uid, stat.Gid)
 	f.Modified = info.ModTime()
 	return f, err
 }
@@ -257,10 +257,10 @@ func (t *tree) worldReadable(path string) bool {
 	return true
 }
 
-// accounts caches the names of users and groups, because each lookup reads /etc/passwd or /etc/group.
-type accounts struct{ users, groups map[uint32]string }
+// ownerNames caches the names of users and groups, because each lookup reads /etc/passwd or /etc/group.
+type ownerNames struct{ users, groups map[uint32]string }
 
-func (a accounts) names(uid, gid uint32) (userName, groupName string) {
+func (a ownerNames) names(uid, gid uint32) (userName, groupName string) {
 	if a.users[uid] == "" {
 		a.users[uid] = fmt.Sprint(uid)
 		if u, err := user.LookupId(a.users[uid]); err == nil {

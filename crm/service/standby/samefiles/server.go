@@ -16,8 +16,10 @@ import (
 	"systole/crm/api"
 	"systole/crm/config/cib"
 	"systole/crm/readiness"
+	"systole/crm/readiness/accounts"
 	"systole/crm/service/cluster"
 	"systole/crm/service/rpc"
+	"systole/crm/service/standby/localaccounts"
 	"systole/crm/view/lists"
 )
 
@@ -39,6 +41,7 @@ type Server struct {
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers    *http.Client
 	Services Services
+	Accounts *localaccounts.Machine
 	Log      *slog.Logger
 
 	root       string // tests give each node a directory for "/"
@@ -69,6 +72,7 @@ func (s *Server) Mount(mux *rpc.Mux) {
 	applyRoute.Mount(mux, s.install)
 	namedRoute.Mount(mux, s.Services.Files)
 	rootsRoute.Mount(mux, s.Services.DocumentRoots)
+	s.mountAccounts(mux)
 }
 
 // AdminHandler answers [Diff] and [Copy], for root only.
@@ -118,6 +122,10 @@ type Scope struct {
 	DocumentRoots []string `json:",omitempty"`
 	// Units are the IDs of systemd resources and web servers. The files that they name are compared too.
 	Units []string `json:"-"`
+	// Accounts say whose accounts are compared.
+	Accounts []accounts.Storage `json:"-"`
+
+	isForCommand bool // a user waits, and gets a new search for the owners
 }
 
 // In returns the scope with the mount points and exceptions that a cluster leaves out of all comparisons.
@@ -153,9 +161,13 @@ func (s *Server) scan(ctx context.Context, scope Scope) (Listing, error) {
 
 // Compare finds the differences between two nodes.
 func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Comparison, error) {
+	c := Comparison{From: from, To: to}
+	keyFiles, err := s.addAccounts(ctx, &c, scope)
+	if err != nil {
+		return c, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
-	c := Comparison{From: from, To: to}
 	named, err := s.fromUnits(ctx, namedRoute, s.Services.Files, scope.Units, from, to)
 	if err != nil {
 		return c, err
@@ -164,7 +176,7 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 	if err != nil {
 		return c, err
 	}
-	scope.Patterns, scope.DocumentRoots = slices.Concat(scope.Patterns, named), lists.SortedSet(roots)
+	scope.Patterns, scope.DocumentRoots = slices.Concat(scope.Patterns, named, keyFiles), lists.SortedSet(roots)
 	source, err := ask(ctx, s, from, scanRoute, s.scan, scope)
 	if err != nil {
 		return c, err
@@ -220,7 +232,9 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 		return nil, err
 	}
 	for _, pair := range slices.SortedFunc(maps.Keys(scopes), pairing.compare) {
-		c, err := s.Compare(ctx, pair.from, pair.to, scopes[pair].In(config))
+		scope := scopes[pair].In(config)
+		scope.isForCommand = true
+		c, err := s.Compare(ctx, pair.from, pair.to, scope)
 		if err != nil {
 			c.Error = err.Error()
 		}
@@ -292,11 +306,32 @@ func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 		return Outcome{}, errors.New("nothing was copied: another copy is in progress; try again")
 	}
 	defer s.installing.Store(false)
+	kept := filepath.Join(s.StateDir, "replaced", time.Now().UTC().Format("20060102T150405.000000Z"))
+	if len(c.AccountChanges()) == 0 {
+		return s.installFiles(ctx, c, kept)
+	}
+	if err := s.installAccounts(ctx, c, kept); err != nil { // first, because they may own the files
+		return Outcome{}, fmt.Errorf("the accounts were not copied, and no file was: %v", err)
+	}
+	s.Log.Info("accounts were copied to this node", "peer", c.From, "count", len(c.AccountChanges()), "kept", kept)
+	if len(c.Differences) == 0 {
+		return Outcome{Kept: kept}, nil
+	}
+	outcome, err := s.installFiles(ctx, c, kept)
+	if err != nil {
+		return Outcome{}, fmt.Errorf("the accounts were copied; of the files, %w", err)
+	}
+	return Outcome{kept, outcome.Notes}, nil
+}
+
+func (s *Server) installFiles(ctx context.Context, c Comparison, kept string) (Outcome, error) {
 	in := installation{
 		tree:   s.tree(Scope{}.In(readiness.Read(s.CIB().Root(), time.Now()))),
 		fetch:  func(r readRequest) (file, error) { return ask(ctx, s, c.From, readRoute, s.read, r) },
 		wanted: map[string]file{},
 		old:    map[string]file{},
+
+		hasNewAccounts: len(c.AccountChanges()) > 0,
 	}
 	if err := in.prepare(c.Differences); err != nil {
 		return Outcome{}, fmt.Errorf("nothing was copied: %v", err)
@@ -305,9 +340,9 @@ func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, fmt.Errorf("nothing was copied: %v", err)
 	}
-	kept := ""
-	if len(in.old) > 0 {
-		kept = filepath.Join(s.StateDir, "replaced", time.Now().UTC().Format("20060102T150405.000000Z"))
+	trial = s.withSSHD(ctx, trial, in.paths())
+	if len(in.old) == 0 {
+		kept = ""
 	}
 	if err := in.saveOld(s.root + kept); err != nil {
 		return Outcome{}, fmt.Errorf("nothing was copied, because the old versions cannot be kept: %w", err)

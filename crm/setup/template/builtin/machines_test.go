@@ -139,6 +139,7 @@ func (h *machine) answer(q inspect.Questions) inspect.Machine {
 	m.Disks = slices.Clone(m.Disks)
 	m.Files = only(m.Files, q.Files)
 	m.Units = only(m.Units, q.Units)
+	m.Accounts = accountsOf(m)
 	m.Users = only(m.Users, q.Users)
 	m.Groups = only(m.Groups, q.Groups)
 	m.Modules = only(m.Modules, q.Modules)
@@ -373,6 +374,10 @@ func (w *world) carryOut(h *machine, p place, steps ...Step) (isComplete bool) {
 			}
 		case datastep.Retire:
 			w.retire(h, p, a.Receiver, a.Dirs)
+		case datastep.CopyAccounts:
+			maps.Copy(h.Users, w.machine(a.From).Users)
+			maps.Copy(h.Groups, w.machine(a.From).Groups)
+			continue
 		case datastep.Seal:
 			w.mark(h, p, "data")
 			continue

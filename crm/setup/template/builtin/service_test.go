@@ -35,6 +35,7 @@ func postgresPair() *Cluster {
 		m.Files[pgData], m.Files["/usr/sbin/rpc.nfsd"] = inspect.File{}, inspect.File{}
 		m.Users["postgres"], m.Groups = "105", map[string]string{"postgres": "110"}
 		m.Modules["nfsd"] = true
+		m.Accounts = accountsOf(*m)
 	}
 	return c
 }
@@ -147,8 +148,9 @@ func TestServiceRefusals(t *testing.T) {
 		want   string
 	}{
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Here = "b" }, "from is missing"},
-		{"", func(_ *Cluster, b *inspect.Machine) { b.Groups["postgres"] = "111" }, "GID 110 on a but 111 on b"},
-		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Users) }, "useradd -g postgres -u 105 postgres"},
+		{"", func(_ *Cluster, b *inspect.Machine) { b.Groups["postgres"] = "111"; b.Accounts = accountsOf(*b) }, "GID 110 on a but 111 on b"},
+		{"", func(_ *Cluster, b *inspect.Machine) { b.Accounts = nil }, "upgrade Systole there"},
+		{" from=a", func(c *Cluster, _ *inspect.Machine) { c.Machines[0].Dirs[pgData] = inspect.Dir{OwnersUnknown: "slow"} }, "not known yet"},
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "b has no systemd unit " + pgUnit},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Dirs[pgData] = inspect.Dir{Blocker: "is a mount point"} }, "on b is a mount point"},
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Mounts = map[string]string{pgData + "/15": "fs"} }, "the resource fs mounts"},

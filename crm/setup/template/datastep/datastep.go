@@ -24,6 +24,8 @@ type Action interface {
 type Host struct {
 	Cluster  Cluster
 	Programs Programs
+	// CopyAccounts carries out that step through the daemon.
+	CopyAccounts func(context.Context, CopyAccounts) error
 	// Root is put before the system's own paths, such as /etc/fstab, but not before those in a step. Only tests set it.
 	Root string
 

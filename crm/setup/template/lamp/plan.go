@@ -23,7 +23,7 @@ func (v *Values) Plan(common *template.Planner) {
 		p.checkPHP(p.Cluster.Machine(v.Nodes.Second))
 	}
 	p.CheckCluster()
-	p.CheckAccounts(p.Cluster.Machine(v.Nodes.First), p.Users, nil)
+	p.CheckUIDs(p.Cluster.Machine(v.Nodes.First))
 	p.PrepareMachines(p.prepareStorage)
 	p.prepareFarm()
 }

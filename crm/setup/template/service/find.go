@@ -11,7 +11,7 @@ import (
 	"systole/crm/setup/template/form"
 )
 
-// This file detects a service's variables on the machine that runs it now: its real units, accounts, data and port.
+// This file detects a service's variables on the machine that runs it now: its real units, data and port.
 
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
@@ -29,7 +29,6 @@ func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	if v.Units != nil {
 		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.dataSource(c).Node}
 	}
-	q.Users, q.Groups = v.accounts(c)
 	return q
 }
 
@@ -59,20 +58,6 @@ func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
 		}
 	}
 	return all
-}
-
-// accounts returns the users and groups that own files in dirs or run the units. Owners of exports do not count.
-func (v *Values) accounts(c template.Cluster) (users, groups []string) {
-	source := v.dataSource(c)
-	for _, dir := range v.Dirs {
-		users = template.Union(users, source.Dirs[dir].Users)
-		groups = template.Union(groups, source.Dirs[dir].Groups)
-	}
-	for _, service := range v.servicesOn(source) {
-		users = template.Union(users, service.Users)
-		groups = template.Union(groups, service.Groups)
-	}
-	return users, groups
 }
 
 // finder has the Find functions of the variables.

@@ -20,7 +20,7 @@ func (v *Values) Plan(common *template.Planner) {
 		p.Creator = v.From
 	}
 	p.CheckCluster()
-	p.checkAccounts()
+	p.planAccounts()
 	if p.Loaded || p.Lost || p.wasLoaded() {
 		p.checkNotRemoved()
 	}
@@ -32,11 +32,6 @@ func (v *Values) Plan(common *template.Planner) {
 		p.handOver()
 	}
 	p.planConfiguration()
-}
-
-func (p planner) checkAccounts() {
-	users, groups := p.v.accounts(p.Cluster)
-	p.CheckAccounts(p.v.dataSource(p.Cluster), users, groups)
 }
 
 // wasLoaded reports whether the service has been in the cluster before, so that the storage may have newer data.

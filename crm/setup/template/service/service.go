@@ -145,6 +145,9 @@ func (v *Values) Design() (template.Design, error) {
 			"For that, add a check such as check=alive."
 	}
 	d.Units, d.SameFiles = v.memberUnits(), v.JobFiles
+	if v.SameSSH {
+		d.SameFiles = slices.Concat(d.SameFiles, sshFiles)
+	}
 	if d.Units != nil {
 		at := netip.AddrPortFrom(v.Address, v.Port)
 		d.Pages = inspect.PagesQuestion{Nodes: []string{v.From}, At: at, Check: string(v.Checked()), Units: d.Units}

@@ -212,7 +212,6 @@ func (p planner) newUnits() []string {
 }
 
 func (p planner) checkUpdate(newUnits []string) {
-	p.checkAccounts()
 	p.CheckUnits(newUnits)
 	p.checkNFSServer()
 	for _, node := range p.Nodes.List() {

@@ -37,6 +37,7 @@ type Values struct {
 	Clients       []string
 	ExportOptions string
 
+	SameSSH      bool
 	AddressFirst bool
 	Port         uint16 // 0 if none is known
 	Check        template.Check
@@ -127,6 +128,7 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 		Infer: f.usualPort, Find: f.port,
 	},
 		v.Check.Variable(f.check, form.Changeable),
+		v.sshVariable(f.c),
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 func (v *Values) Warnings(c template.Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	source, dirs := v.dataSource(c), v.Mounted()
-	warnings = append(v.dataWarnings(source), v.unsettledJobs(c, anyJob)...)
+	warnings = slices.Concat(v.dataWarnings(source), v.unsettledJobs(c, anyJob), v.accountWarnings(c))
 	own := template.NetOf(source, v.Address).Address.Addr()
 	warnings = append(warnings, v.listenWarnings(v.servicesOn(source), own)...)
 	for _, dir := range dirs {

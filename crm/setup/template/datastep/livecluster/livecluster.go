@@ -27,7 +27,7 @@ import (
 
 // Host returns this machine, as a member of the cluster that src reaches.
 func Host(src *source.Source) datastep.Host {
-	return datastep.Host{Cluster: cluster{src}, Programs: datastep.SystemPrograms{}}
+	return datastep.Host{Cluster: cluster{src}, Programs: datastep.SystemPrograms{}, CopyAccounts: cluster{src}.copyAccounts}
 }
 
 type cluster struct{ src *source.Source }
