@@ -40,4 +40,7 @@ endif
 		go test -C integration/lab/systemd -count=1 -timeout 60m -run '^TestHost$$' $(TESTFLAGS) | tee build/bench-host.log
 
 bench-idle: build ## processor time of an idle pair with a vip site, beside the latest release (FROM=another bin directory; root)
-	SYSTOLE_IDLE_FROM=$(or $(abspath $(FROM)),release) $(call suite,./integration/namespaces/oracle,-v -run TestIdleCost)
+	SYSTOLE_COMPARE_WITH=$(or $(abspath $(FROM)),release) $(call suite,./integration/namespaces/oracle,-v -run TestIdleCost)
+
+bench-downtime: build ## interruptions when 2 GB in 100,000 files enter and leave a service, beside the latest release (FROM=another bin directory; root)
+	SYSTOLE_COMPARE_WITH=$(or $(abspath $(FROM)),release) $(call suite,./integration/namespaces/oracle,-v -run TestDowntimeOfALargeService)

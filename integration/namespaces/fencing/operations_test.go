@@ -32,8 +32,6 @@ type work struct {
 	reset      string // takes the result back
 	// abandoned is what the owner must do after the operation has died, besides repeating it.
 	abandoned string
-	// endsWithCommand is true if the operation is undone, and not continued, when it loses its command or its daemon.
-	endsWithCommand bool
 	// isOnlyKilled is true if another row has the same job, so that only the loss of the command is of interest.
 	isOnlyKilled bool
 }
@@ -59,7 +57,7 @@ var works = []work{
 	{name: "scripted-standby", command: "crm -w -f $SCRIPT", prepare: "echo node standby a >$SCRIPT", status: 113,
 		result: servedByA + " && " + notStandby, reset: "crm -w resource cleanup", isOnlyKilled: true},
 	{name: "drill", command: "crm cluster drill --yes", result: "crm status | grep 'Last drill: *passed'", reset: comeBack,
-		ready: "crm health --check || crm health | grep -i 'last drill'", endsWithCommand: true},
+		ready: "crm health --check || crm health | grep -i 'last drill'"},
 	{name: "template-apply", isTemplate: true, command: apply, result: template + "--check && " + served, reset: remove},
 	{name: "template-update", isTemplate: true, prepare: apply, command: template + "--update check=tcp",
 		result: template + "--check check=tcp && " + served, reset: template + "--update check=/"},
@@ -256,7 +254,7 @@ func (r runs) interrupted(f fault, steps []string) {
 	output, _ := os.ReadFile(log)
 	r.Logf("the command has said:\n%s", output)
 
-	if !f.isOutlasted || r.endsWithCommand {
+	if !f.isOutlasted {
 		r.says("a", r.abandoned)
 		if !r.isTemplate || r.prepare == apply && r.command != remove { // the site is there both before and afterwards
 			r.until("a", served)

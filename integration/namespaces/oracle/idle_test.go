@@ -15,7 +15,7 @@ import (
 
 const (
 	// fromEnv names the directory with the programs to compare with, or is "release" for those of the latest release.
-	fromEnv = "SYSTOLE_IDLE_FROM"
+	fromEnv = "SYSTOLE_COMPARE_WITH"
 	// idleTime is two rounds of the standby checks.
 	idleTime = 6 * time.Minute
 	// idlePairs is the number of pairs with each of the programs.
@@ -28,14 +28,7 @@ func TestIdleCost(t *testing.T) {
 	if from == "" {
 		t.Skip("a benchmark: make bench-idle runs it")
 	}
-	earlier := programs(t, func(dir string) (err error) {
-		if from == "release" {
-			if from, err = nscluster.Released(nscluster.LastRelease); err != nil {
-				return err
-			}
-		}
-		return exec.Command("cp", from+"/crm", from+"/systoled", dir).Run()
-	})
+	earlier := earlierPrograms(t, from)
 	var costs [2][idlePairs]time.Duration
 	var sites sync.WaitGroup
 	for i, dir := range []string{earlier, built(t)} {
@@ -58,6 +51,18 @@ func TestIdleCost(t *testing.T) {
 	if now > before+before/10 {
 		t.Error("the idle cost has risen by more than a tenth")
 	}
+}
+
+// earlierPrograms returns the [programs] that a value of fromEnv names.
+func earlierPrograms(t *testing.T, from string) string {
+	return programs(t, func(dir string) (err error) {
+		if from == "release" {
+			if from, err = nscluster.Released(nscluster.LastRelease); err != nil {
+				return err
+			}
+		}
+		return exec.Command("cp", from+"/crm", from+"/systoled", dir).Run()
+	})
 }
 
 func idle(t *testing.T) {
