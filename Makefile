@@ -25,7 +25,7 @@ SHELL_TOOLS := crm_report ipvsadm
 DAEMONS := pacemaker-based pacemaker-controld pacemaker-fenced pacemaker-schedulerd
 
 # Native agents, linked too so that other cluster managers can run them as OCF scripts.
-AGENTS := Delay Dummy Filesystem IPaddr2 IPsrcaddr Route Stateful apache check controld drbd entrance exportfs gate httpd ipvs mysql nfsserver nginx notify php-fpm realserver relay script track vrrp website wordpress
+AGENTS := Delay Dummy Filesystem IPaddr2 IPsrcaddr Route Stateful apache check controld drbd entrance exportfs gate httpd ipvs jobs mysql nfsserver nginx notify php-fpm realserver relay script track vrrp website wordpress
 
 PREFIX     ?= /usr
 TIME       ?= 60s
