@@ -35,6 +35,14 @@ func (in *installation) prepare(all []Difference) error {
 			return err
 		}
 	}
+	if err := in.checkOwners(); err != nil {
+		return err
+	}
+	in.prepareLogDirs()
+	return nil
+}
+
+func (in *installation) checkOwners() error {
 	for path, f := range in.wanted {
 		if _, _, err := f.ids(); err != nil && f.Kind != Absent {
 			return fmt.Errorf("%s: %w", path, err)

@@ -133,6 +133,17 @@ func TestCopy(t *testing.T) {
 	}
 }
 
+func TestLogDirectories(t *testing.T) {
+	s := newSite(t)
+	s.sh("a", `mkdir -p var/log/apache2/shop srv/site/logs; mkdir -m 750 var/log/php; touch var/log/php/old
+		printf '%s\n' 'CustomLog ${APACHE_LOG_DIR}/shop/access.log' 'log = /var/log/php/errors' /srv/site/logs/a.log /var/log/none/a.log >etc/web/f`)
+	if _, err := s.nodes["a"].copy(t.Context(), s.diff(Request{})[0]); err != nil {
+		t.Fatal(err)
+	}
+	s.sh("b", "test -d var/log/apache2/shop; test $(stat -c %a var/log/php) = 750")
+	s.sh("b", "for path in var/log/php/old srv/site/logs var/log/none; do test ! -e $path; done")
+}
+
 func TestOwner(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can give files away")
