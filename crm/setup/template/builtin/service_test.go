@@ -228,7 +228,8 @@ func TestServiceFindsDirs(t *testing.T) {
 	a.Files["/var/www"], a.Files["/var/lib/mysql"] = inspect.File{Path: "/var/www"}, inspect.File{Path: "/var/lib/mysql"}
 	for roots, want := range map[string]string{
 		"/var/www/shop /srv/blog /usr/share/phpmyadmin": "dirs=/srv/blog,/var/lib/mysql,/var/www ",
-		"": "dirs=/var/lib/mysql ", // a proxy
+		"/srv/shop/public /srv/www":                     "dirs=/srv/shop,/srv/www,/var/lib/mysql ",
+		"":                                              "dirs=/var/lib/mysql ", // a proxy
 	} {
 		a.Services["apache2"] = []inspect.Service{{Name: "apache2", DocumentRoots: strings.Fields(roots)}}
 		if _, _, err = planned(c, "service name=web units=mariadb,apache2"); !strings.Contains(fmt.Sprint(err), want) {
