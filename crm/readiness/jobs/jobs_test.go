@@ -53,6 +53,9 @@ func TestWhatAJobUses(t *testing.T) {
 		{command: "restic backup -x $(cat /etc/list)", list: "/var\n", uses: both, needs: "/etc/list", hasObstacle: true},
 		{command: "tar cf /b/x /var/www /etc/list", list: "127.0.0.1 a", uses: "/var/www"},
 		{command: script, script: "#!/usr/bin/python3\ncopytree('/var/www', '/b')", uses: "/var/www", needs: script},
+		{command: "rsync -a --exclude-from=/etc/list /var/www /b", list: "logs/", uses: "/var/www", needs: "/etc/list"},
+		{command: "rsync -a --exclude-from /etc/list /etc /b", list: "/var/www", needs: "/etc/list"},
+		{command: "rsync -a --include-from=/etc/list /var/www /b", list: "shop/", uses: "/var/www", needs: "/etc/list"},
 		{command: "certbot -q renew", uses: "the certificates", needs: CertbotDir},
 
 		{command: "df / /var"},

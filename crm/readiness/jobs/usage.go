@@ -115,8 +115,13 @@ func (u *usage) command(words []string) {
 		case word == ">" && !isLast && words[i+1] != ">": // what is written is neither a script nor a source
 			i++
 			u.examine(u.absolute(expand(words[i], u.variables)))
-		case word == "--exclude" || word == "--exclude-from":
+		case word == "--exclude":
 			i++
+		case word == "--exclude-from" && !isLast:
+			i++
+			u.needExclusions(expand(words[i], u.variables))
+		case strings.HasPrefix(word, "--exclude-from="):
+			u.needExclusions(strings.TrimPrefix(word, "--exclude-from="))
 		case strings.HasPrefix(word, "--exclude="), word == ">":
 		case i > 0 && takesScript(words[i-1]) && strings.Contains(word, " "):
 			u.run(word)
@@ -139,6 +144,13 @@ func (u *usage) command(words []string) {
 		return
 	}
 	u.arguments(args)
+}
+
+// needExclusions notes a list of what a backup leaves out. The job fails without the list, but does not use its paths.
+func (u *usage) needExclusions(word string) {
+	if file := u.absolute(word); u.mayNeed(file) && u.Read(file) != "" {
+		u.need(file)
+	}
 }
 
 // takesScript reports whether a word is an option such as that of sh -c or su -c.
@@ -174,7 +186,8 @@ func (u *usage) arguments(args []string) {
 		if isDestination := slices.Contains(copiers, backup) && i == len(args)-1; backup != "" && !isDestination {
 			u.sources = append(u.sources, parentOf...)
 		}
-		isIncluded := i == 1 && (previous == "." || previous == "source") || strings.HasSuffix(previous, "-file")
+		isIncluded := i == 1 && (previous == "." || previous == "source") || strings.HasSuffix(previous, "-file") ||
+			previous == "--include-from"
 		for _, file := range u.filesFor(arg, name) {
 			u.open(file, isIncluded)
 		}
