@@ -129,6 +129,7 @@ func Words(text []byte) (words []string) {
 		if strings.HasPrefix(line, ";") || strings.HasPrefix(line, "//") {
 			continue
 		}
+		line = strings.ReplaceAll(line, "${APACHE_LOG_DIR}", "/var/log/apache2") // as in Debian's envvars
 		previous := ""
 		for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"'=,;:<>(){}`, r) }) {
 			if !strings.EqualFold(previous, "location") && !strings.HasPrefix(word, "//") { // nginx's "location /x" is a URL path

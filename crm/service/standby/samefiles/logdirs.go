@@ -1,7 +1,6 @@
 package samefiles
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"maps"
@@ -35,7 +34,6 @@ func (in *installation) prepareLogDirs() {
 
 // logDirsIn returns the directories of the logs in a configuration file.
 func logDirsIn(text []byte) (dirs []string) {
-	text = bytes.ReplaceAll(text, []byte("${APACHE_LOG_DIR}"), []byte("/var/log/apache2")) // as in Debian's envvars
 	for _, word := range Words(text) {
 		isLog := readiness.Within(word, "/var/log") || strings.HasSuffix(word, ".log") || strings.HasSuffix(word, "_log")
 		if isLog && filepath.IsAbs(word) {

@@ -42,6 +42,13 @@ func TestWhatAStandbyCannotLack(t *testing.T) {
 	}
 }
 
+func TestLogBelowApachesVariable(t *testing.T) {
+	got := pathsIn([]byte("CustomLog ${APACHE_LOG_DIR}/shop/access.log combined"))
+	if !slices.Equal(got, []string{"/var/log/apache2/shop/access.log"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestUnmountedShare(t *testing.T) {
 	empty := t.TempDir()
 	for dir, want := range map[string]bool{empty: true, empty + "/..": false, empty + "/absent": false, "/proc": false} {
