@@ -227,7 +227,7 @@ upgrade: build ## from the last release to this code and back, under load
 
 # The suites systemd and pair install the package in Debians of their own. Each has a name, and is linked from build/roots.
 ROOTS         = $(ROOTS_$(RUN))
-ROOTS_pair    = site service
+ROOTS_pair    = site service hosting
 ROOTS_systemd = site service routing patroni office servers clients $(if $(filter bookworm,$(DEBIAN)),upgrade)
 ROOT_site     = $(call root,$(DEBIAN),packages)
 ROOT_clients  = $$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh)
