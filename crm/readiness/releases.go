@@ -69,9 +69,23 @@ func (c *Cluster) OwnsData(id string) bool {
 	if i < 0 {
 		return false
 	}
-	agent := agentOf(&c.s.Resources[i])
-	isTrigger := slices.Contains([]string{".timer", ".path"}, path.Ext(agent.Type))
-	return isDatabase(agent) || IsServer(agent) && !isTrigger && risk.Server(agent).Kind != servers.Web && c.needsMount(id)
+	r := &c.s.Resources[i]
+	agent := agentOf(r)
+	return !c.isTrigger(r) && (isDatabase(agent) || IsServer(agent) && risk.Server(agent).Kind != servers.Web && c.needsMount(id))
+}
+
+// isTrigger reports whether a unit runs no program, and only starts another. A socket counts only beside a service, because its
+// server may otherwise be no resource at all.
+func (c *Cluster) isTrigger(r *status.Resource) bool {
+	kindOf := func(r *status.Resource) string { return path.Ext(agentOf(r).Type) }
+	isService := func(i status.ResID) bool {
+		sibling := &c.s.Resources[i]
+		return IsUnit(agentOf(sibling)) && !slices.Contains([]string{".socket", ".timer", ".path"}, kindOf(sibling))
+	}
+	if kindOf(r) == ".socket" {
+		return r.Parent != status.NoRes && slices.ContainsFunc(c.s.Resources[r.Parent].Children, isService)
+	}
+	return kindOf(r) == ".timer" || kindOf(r) == ".path"
 }
 
 // needsMount reports whether a primitive depends on a file system that the cluster mounts.
