@@ -131,6 +131,7 @@ var testedElsewhere = map[problem.Kind]otherTest{
 	problem.Files:      {"namespaces/standby/standby_test.go", "TestSpoilAndRepair", "cluster copy --yes"},
 	problem.Drill:      {"namespaces/standby/drill_test.go", "TestDrillOfOneService", "cluster drill --yes mail"},
 	problem.LeftBehind: {"lab/systemd/office_test.go", "TestOffice", "crm template service --update"},
+	problem.Jobs:       {"namespaces/oracle/jobs_test.go", "TestJobs", "crm template service --apply --yes name=web jobs=all"},
 	problem.NotEnabled: {"lab/systemd/ready_test.go", "TestStandbyOfOwnApplication", "systemctl enable systoled"},
 	problem.Votes:      {"lab/pair/farmupgrade_test.go", "TestFarmIsUpgraded", "crm template lamp-pair --update"},
 }
