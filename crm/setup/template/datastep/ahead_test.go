@@ -55,10 +55,11 @@ func TestSecondPassCopiesAllChangesAndNothingElse(t *testing.T) {
 
 // A write to a page that is dirty already changes none of the file's times.
 func TestSecondPassCopiesWritesToMappedFiles(t *testing.T) {
-	source, target := t.TempDir(), t.TempDir()+"/copy"
+	// On one file system, the flush of the copy would hide a missing flush of the source.
+	source, target := tempDirIn(t, "/var/tmp"), tempDirIn(t, "/dev/shm")+"/copy"
 	var system unix.Statfs_t
 	if must(t, unix.Statfs(source, &system)); system.Type == unix.TMPFS_MAGIC {
-		t.Skip("needs a temporary directory on a disk")
+		t.Skip("needs /var/tmp on a disk")
 	}
 	must(t, os.WriteFile(source+"/table", []byte("..."), 0o600))
 	file, err := os.OpenFile(source+"/table", os.O_RDWR, 0)
@@ -74,6 +75,30 @@ func TestSecondPassCopiesWritesToMappedFiles(t *testing.T) {
 	if got, err := os.ReadFile(target + "/table"); string(got) != "12." {
 		t.Errorf("the copy has %q, %v", got, err)
 	}
+}
+
+func tempDirIn(t *testing.T, parent string) string {
+	dir, err := os.MkdirTemp(parent, "datastep")
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+// Where times are coarse, a file that has just changed can change again without getting a new one.
+func TestFirstPassDoesNotVouchForAYoungFile(t *testing.T) {
+	const attempts = 20 // on a busy host, the file may grow old before the pass has seen it
+	for range attempts {
+		began, source, target := time.Now(), t.TempDir(), t.TempDir()+"/copy"
+		must(t, os.WriteFile(source+"/table", nil, 0o600))
+		copying := transfer{map[string]string{source: target}, [][]string{{"-T", source, target}}, t.TempDir() + "/stamps"}
+		must(t, copying.refresh(t.Context(), Host{Programs: SystemPrograms{}}))
+		if stamps, err := os.ReadFile(copying.stampFile); err == nil && len(stamps) == 0 {
+			return
+		} else if time.Since(began) < timeResolution/2 {
+			t.Fatalf("the young file has a stamp: %x, %v", stamps, err)
+		}
+	}
+	t.Error("each attempt has left a stamp")
 }
 
 func TestFirstPassToleratesOnlyVanishedFiles(t *testing.T) {
