@@ -135,9 +135,7 @@ func (r Resource) stop(ctx context.Context) error {
 func (r Resource) syncInChild(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	input, _ := json.Marshal(r) // it has only strings
-	child := process.Command{Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Stdin: input}
-	switch exit, err := process.Run(ctx, child); {
+	switch exit, err := process.Run(ctx, process.Child(ChildName, r)); {
 	case err != nil || exit.Killed:
 		return errors.Join(err, fmt.Errorf("the jobs are not saved, because %s does not answer", r.Store))
 	case exit.Code != 0:

@@ -91,11 +91,8 @@ func (s *Searcher) Search(ctx context.Context, services []Service, peers []Recor
 func (req request) runInChild(ctx context.Context, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, childTimeout)
 	defer cancel()
-	input, err := json.Marshal(req)
-	if err != nil {
-		return err
-	}
-	child := process.Command{Path: "/proc/self/exe", Env: append(os.Environ(), "SYSTOLE_CHILD="+ChildName), Stdin: input}
+	child := process.Child(ChildName, req)
+	child.Env = append(os.Environ(), child.Env...)
 	switch exit, err := process.Run(ctx, child); {
 	case err != nil:
 		return err

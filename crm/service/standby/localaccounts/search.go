@@ -119,9 +119,7 @@ func (s *Searcher) Forget() {
 const ChildName = "owners"
 
 func (w walk) runInChild(ctx context.Context) (found owners, _ error) {
-	input, _ := json.Marshal(w)
-	child := process.Command{Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Stdin: input}
-	exit, err := process.Run(ctx, child)
+	exit, err := process.Run(ctx, process.Child(ChildName, w))
 	if err == nil && exit.Code != 0 {
 		err = errors.New(exit.Complaint())
 	}
